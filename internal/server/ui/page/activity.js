@@ -1,9 +1,9 @@
 // Background work: a membership change, the throttle, repair tasks and recent events.
 
-import { h } from "./dom.js";
-import { formatCount, formatDuration, formatList, formatTime, plural } from "./format.js";
+import { h, section, softText, swatch } from "./dom.js";
+import { formatCount, formatDuration, formatSubject, formatTime, plural } from "./format.js";
 import { currentReports, hintsByOwner } from "./members.js";
-import { colourClass, isUp, state } from "./state.js";
+import { isUp, state } from "./state.js";
 
 /**
  * @typedef {object} Change The response of GET /cluster/change.
@@ -21,6 +21,7 @@ import { colourClass, isUp, state } from "./state.js";
  * @property {?number} left
  * @property {?number} seconds_left
  *
+ * @typedef {import("./members.js").Report} Report
  * @typedef {{name: string, text: string, done?: number, total?: number}} Task
  */
 
@@ -33,14 +34,13 @@ const MAX_EVENTS = 6;
 const progressBar = (label, done, total) => h("progress", { max: total, value: done, "aria-label": label });
 
 /**
- * Shows a membership change that is in progress.
  * @param {Change} change
  * @returns {HTMLElement}
  */
 export function rebalancingPanel(change) {
   const { stage, paused, copies, left, seconds_left: secondsLeft, waits } = change;
   const moves = ["joining", "leaving"].filter((verb) => change[verb]?.length)
-    .map((verb) => `${formatList(change[verb])} ${change[verb].length > 1 ? "are" : "is"} ${verb}`);
+    .map((verb) => `${formatSubject(change[verb])} ${verb}`);
   if (change.replication) moves.push(`replication is changing to N=${change.replication.n}${change.replication.per_zone ? " per zone" : ""}`);
   const current = Object.keys(STAGES).indexOf(stage), hasProgress = left != null && copies > 0;
   return h("section", { class: "rebalancing" },
@@ -50,7 +50,7 @@ export function rebalancingPanel(change) {
     hasProgress && progressBar("Rebalancing", copies - left, copies),
     h("div", { class: "bar" },
       h("p", {}, hasProgress ? `${formatCount(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}` : waits),
-      h("p", { class: "soft" }, `Throttle: ${operatorLimit()}`)));
+      softText(`Throttle: ${operatorLimit()}`)));
 }
 
 /** @returns {string} What an operator has set with "cartwheel cluster throttle" or "cartwheel cluster pause". */
@@ -60,20 +60,19 @@ function operatorLimit() {
   return state.change?.limit ? `${formatCount(state.change.limit)} objects/s per node` : "automatic";
 }
 
-/** @type {(repair: import("./members.js").Repair) => number} The objects per second that a node may transfer now. */
-const allowedRate = (repair) => Math.min(repair.rate_per_second, state.change?.limit || Infinity);
+/** @type {(report: Report) => number} The objects per second that a node may transfer now. */
+const allowedRate = ({ repair }) => Math.min(repair.rate_per_second, state.change?.limit || Infinity);
 
 /**
- * Explains the throttle on rebalancing and repair.
- * @param {{name: string, repair: import("./members.js").Repair}[]} reports The nodes to describe.
+ * @param {Report[]} reports
  * @returns {string}
  */
 function throttleDetail(reports) {
   if (state.change?.paused) return "Nodes transfer no data until you run “cartwheel cluster resume”.";
-  const slowed = reports.filter(({ repair }) => repair.yielding), rates = reports.map(({ repair }) => allowedRate(repair)).filter(Number.isFinite);
+  const slowed = reports.filter(({ repair }) => repair.yielding), rates = reports.map(allowedRate).filter(Number.isFinite);
   if (slowed.length) {
-    const rate = formatCount(Math.min(...slowed.map(({ repair }) => allowedRate(repair))));
-    return `${formatList(slowed.map(({ name }) => name))} ${slowed.length > 1 ? "are" : "is"} throttled to ${rate} objects/s because client requests have slowed down.`;
+    const rate = formatCount(Math.min(...slowed.map(allowedRate)));
+    return `${formatSubject(slowed.map(({ name }) => name))} throttled to ${rate} objects/s because client requests have slowed down.`;
   }
   if (state.change?.limit) return "An operator set this limit with “cartwheel cluster throttle”.";
   if (!rates.length) return "";
@@ -81,23 +80,13 @@ function throttleDetail(reports) {
   return `The current limit is ${lowest < highest ? `${formatCount(lowest)} to ` : ""}${formatCount(highest)} objects/s per node.`;
 }
 
-/** @type {Map<string, {peak: number, since: number}>} For each owner, the most hints seen, and the time of that peak. */
-const hintPeaks = new Map();
-
 /** @returns {Task[]} One task for each owner that has hints waiting. */
-function hintTasks() {
-  const hints = hintsByOwner();
-  for (const owner of [...hintPeaks.keys()]) if (!hints.has(owner)) hintPeaks.delete(owner);
-  return [...hints].map(([owner, left]) => {
-    if (!isUp(owner) || left >= (hintPeaks.get(owner)?.peak || 0)) hintPeaks.set(owner, { peak: left, since: state.now });
-    if (!isUp(owner)) return { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` };
-    const { peak, since } = hintPeaks.get(owner), rate = (peak - left) / Math.max(1, state.now - since);
-    return { name: `Hinted handoff to ${owner}`, done: peak - left, total: peak, text: `${formatCount(left)} of ${plural(peak, "hint")} left${rate > 0 ? `, about ${formatDuration(left / rate)}` : ""}` };
-  });
-}
+const hintTasks = () => [...hintsByOwner()].map(([owner, left]) => isUp(owner)
+  ? { name: `Hinted handoff to ${owner}`, text: `${plural(left, "hint")} left` }
+  : { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` });
 
 /**
- * @param {{name: string, repair: import("./members.js").Repair}[]} reports
+ * @param {Report[]} reports
  * @returns {Task[]}
  */
 function repairTasks(reports) {
@@ -115,7 +104,7 @@ function repairTasks(reports) {
 }
 
 /**
- * @param {{repair: import("./members.js").Repair}[]} reports
+ * @param {Report[]} reports
  * @returns {Task[]} One task, or none in a cluster with a single replica.
  */
 function antiEntropyTasks(reports) {
@@ -134,7 +123,7 @@ function antiEntropyTasks(reports) {
 export function repairPanel(node) {
   const reports = currentReports().filter(({ name }) => !node || name === node);
   const tasks = [...(node ? [] : hintTasks()), ...repairTasks(reports), ...antiEntropyTasks(reports)];
-  return h("section", {}, h("h2", {}, "Repair"),
+  return section(null, "Repair",
     h("ul", { class: "tasks" },
       tasks.map(({ name, text, done, total }) => h("li", { "data-key": name }, h("span", {}, name), h("small", {}, text), total && progressBar(name, done, total))),
       h("li", { class: "throttle", "data-key": "throttle" }, h("span", {}, `Throttle: ${operatorLimit()}`), h("small", {}, throttleDetail(reports)))));
@@ -147,8 +136,8 @@ export function repairPanel(node) {
  */
 export function eventList(node) {
   const events = state.events.filter((event) => !node || event.node === node).slice(-MAX_EVENTS).reverse();
-  return h("section", {}, h("h2", {}, "Events"),
+  return section(null, "Events",
     events.length ? h("ol", { class: "events" }, events.map((event) =>
-      h("li", {}, h("time", {}, formatTime(event.t)), h("i", { class: `swatch ${colourClass(event.node)}` }), `${event.node} ${event.text}`)))
-      : h("p", { class: "soft" }, "There were no events in the last 15 minutes."));
+      h("li", {}, h("time", {}, formatTime(event.t)), swatch(event.node), `${event.node} ${event.text}`)))
+      : softText("There were no events in the last 15 minutes."));
 }

@@ -7,14 +7,16 @@
 import { session, signInView, signOut } from "./auth.js";
 import { clusterView } from "./cluster.js";
 import { dataView, openData } from "./data.js";
-import { h, patchChildren, svg } from "./dom.js";
+import { button, h, patchChildren, softText, svg } from "./dom.js";
 import { formatDuration } from "./format.js";
 import { assessHealth } from "./health.js";
 import { labView } from "./lab.js";
 import { cancelListing } from "./listing.js";
 import { nodeView } from "./node.js";
 import { poll } from "./poll.js";
-import { isUp, scheduleRender, setRenderer, state } from "./state.js";
+import { scheduleRender, setRenderer, state } from "./state.js";
+
+const { dataset } = document.documentElement;
 
 /** The health that was last announced to screen readers. */
 let announcedTitle = "";
@@ -22,22 +24,18 @@ let announcedTitle = "";
 /** Whether the node may belong to "cartwheel dev". Other clusters cannot have a Lab. */
 const isLocal = ["127.0.0.1", "localhost"].includes(location.hostname);
 
-/** @type {(id: string) => string} Returns the address that a tab opens. */
+/** @type {(id: string) => string} */
 function tabLink(id) {
   if (id === "lab" && state.labURL) return state.labURL;
   if (id === "data" && state.view !== id) return state.lastDataLink;
   return id === "cluster" ? "#/" : `#/${id}`;
 }
 
-/** Draws the header and the current view. */
 function render() {
-  const health = assessHealth(state, isUp);
+  const health = assessHealth();
   const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.signInRequired && (id !== "lab" || state.chaos || isLocal));
   patchChildren(document.getElementById("top"),
-    h("a", { class: "brand", href: "#/" },
-      svg("svg", { viewBox: "0 0 32 32", "aria-hidden": "true" },
-        [[0, 66], [72, 138], [144, 210], [216, 282], [288, 354]].map(([start, end], i) => svg("path", { class: "m" + i, d: logoArc(start, end) }))),
-      h("span", {}, "Cartwheel")),
+    h("a", { class: "brand", href: "#/" }, h("img", { src: "mark.svg", alt: "", width: 22 }), h("span", {}, "Cartwheel")),
     h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", {
       href: tabLink(id),
       "aria-current": (state.view === "node" ? "cluster" : state.view) === id && "page" }, name))),
@@ -45,29 +43,21 @@ function render() {
     h("span", { class: "source" }, session.signInRequired ? "" : state.rateLimited ? "Rate limited, retrying"
       : state.disconnectedSince ? `No response for ${formatDuration((Date.now() - state.disconnectedSince) / 1000)}`
         : state.cluster ? `Connected to ${state.cluster.node}` : "Connecting…"),
-    !!session.token && h("button", { type: "button", class: "quiet", onclick: signOut }, "Sign out"),
-    h("button", { type: "button", class: "quiet theme", onclick: toggleTheme, "aria-label": "Switch between the light and dark theme" },
-      svg("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, svg("circle", { cx: 8, cy: 8, r: 6.5 }), svg("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" }))));
+    !!session.token && button("Sign out", signOut, { class: "quiet" }),
+    button(svg("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, svg("circle", { cx: 8, cy: 8, r: 6.5 }), svg("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" })), toggleTheme, { class: "quiet theme", "aria-label": "Switch between the light and dark theme" }));
   patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p", { class: "notice warn" }, text)));
   patchChildren(document.getElementById("main"), session.signInRequired ? signInView(() => { applyRoute(); poll(); })
     : state.cluster || state.disconnectedSince ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](health)
-      : h("p", { class: "soft" }, "Connecting to the node…"));
+      : softText("Connecting to the node…"));
   document.title = session.signInRequired || health.level === "good" ? "Cartwheel" : `${health.short} – Cartwheel`;
   if (announcedTitle !== health.title) document.getElementById("announcer").textContent = announcedTitle = health.title;
 }
 
-/** @type {(start: number, end: number) => string} Returns the SVG path of one segment of the logo. The angles are in degrees. */
-function logoArc(start, end) {
-  const point = (angle) => `${(16 + 12 * Math.sin(angle * Math.PI / 180)).toFixed(1)} ${(16 - 12 * Math.cos(angle * Math.PI / 180)).toFixed(1)}`;
-  return `M${point(start)}A12 12 0 0 1 ${point(end)}`;
-}
-
 /** Switches between the light and the dark theme, and saves the choice. */
 function toggleTheme() {
-  const dark = getComputedStyle(document.documentElement).getPropertyValue("color-scheme").trim() === "dark"
-    || (!document.documentElement.dataset.theme && matchMedia("(prefers-color-scheme: dark)").matches);
-  document.documentElement.dataset.theme = dark ? "light" : "dark";
-  try { localStorage.setItem("cartwheel-theme", document.documentElement.dataset.theme); } catch { /* storage may be disabled */ }
+  const dark = dataset.theme ? dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  dataset.theme = dark ? "light" : "dark";
+  try { localStorage.setItem("cartwheel-theme", dataset.theme); } catch { /* storage may be disabled */ }
 }
 
 /** Opens the view that the URL fragment names: #/, #/node/NAME, #/data/BUCKET/KEY or #/lab. */
@@ -83,7 +73,7 @@ function applyRoute() {
   scheduleRender();
 }
 
-try { const theme = localStorage.getItem("cartwheel-theme"); if (theme) document.documentElement.dataset.theme = theme; } catch { /* storage may be disabled */ }
+try { dataset.theme = localStorage.getItem("cartwheel-theme") ?? ""; } catch { /* storage may be disabled */ }
 // Following the skip link would change the URL fragment, and therefore the view.
 document.querySelector(".skip").onclick = (event) => { event.preventDefault(); document.getElementById("main").focus(); };
 addEventListener("hashchange", () => { applyRoute(); scrollTo(0, 0); });

@@ -1,7 +1,7 @@
 // Signs the user in and out. The token is kept in this tab's sessionStorage, because a browser would also send a cookie with
 // requests from other sites.
 
-import { h } from "./dom.js";
+import { errorText, form, h, softText } from "./dom.js";
 
 const STORAGE_KEY = "cartwheel-token";
 
@@ -38,21 +38,20 @@ export function signOut() {
 
 /** @type {(afterSubmit: () => void) => HTMLElement} The sign-in form. It calls afterSubmit after every attempt. */
 export function signInView(afterSubmit) {
-  function onsubmit(event) {
-    event.preventDefault();
-    const token = event.currentTarget.elements.token.value.trim(), valid = /^[!-~]+$/.test(token);
+  function signIn(inputs, event) {
+    const token = inputs.token.value.trim(), valid = /^[!-~]+$/.test(token);
     Object.assign(session, { signInRequired: !valid, error: valid ? "" : "This is not a valid token. A token contains only ASCII characters and no spaces." });
     if (valid) storeToken(token);
     event.currentTarget.reset();
     afterSubmit();
   }
-  return h("form", { class: "sign-in", onsubmit },
+  return form({ class: "sign-in" }, signIn,
     h("h1", {}, "Sign in with a token"),
-    h("p", { class: "soft" }, "This cluster requires authentication. The initial admin token is in the file ", h("code", {}, "admin.token"), ". To create more tokens, run ", h("code", {}, "cartwheel token add"), "."),
+    softText("This cluster requires authentication. The initial admin token is in the file ", h("code", {}, "admin.token"), ". To create more tokens, run ", h("code", {}, "cartwheel token add"), "."),
     isSecureContext ? [
       h("label", {}, "Token", h("input", { name: "token", type: "password", required: true, autofocus: true, autocomplete: "off" })),
-      !!session.error && h("p", { class: "error", role: "alert" }, session.error),
+      errorText(session.error),
       h("button", { class: "main" }, "Sign in"),
       h("small", {}, "The token is stored in this browser tab until you close the tab or sign out."),
-    ] : h("p", { class: "error", role: "alert" }, "This connection is not encrypted, so your token could be intercepted. Open the console over HTTPS to sign in."));
+    ] : errorText("This connection is not encrypted, so your token could be intercepted. Open the console over HTTPS to sign in."));
 }

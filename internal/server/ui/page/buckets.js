@@ -1,10 +1,10 @@
 // The table of buckets, on which the Data view opens.
 
-import { bucketsPath, dataLink, errorMessage, getJSON, parseJSON, sendRequest } from "./api.js";
+import { bucketsPath, dataLink, errorMessage, getJSON, isDotSegment, parseJSON, sendRequest } from "./api.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
-import { h, table } from "./dom.js";
+import { dropdown, h, table } from "./dom.js";
 import { escapeInvisible, formatCount } from "./format.js";
-import { KeyCount, Listing, PAGE_SIZE, entryName, hasPath } from "./listing.js";
+import { KeyCount, Listing, PAGE_SIZE, entryName } from "./listing.js";
 import { durationLabel, keepsSiblings, propsView } from "./props.js";
 import { scheduleRender } from "./state.js";
 
@@ -65,7 +65,7 @@ export async function openBuckets(bucketType) {
  * @returns {Promise<{props?: Object<string, any>, keys?: KeyCount}>}
  */
 async function loadDetails(entry, signal) {
-  if (!hasPath(entry)) return {};
+  if (isDotSegment(entry.name)) return {};
   const path = `${bucketsPath(entry.type ?? type)}/${entry.encoded}`;
   return { props: parseJSON(await sendRequest("GET", `${path}/props`, { signal }))?.props, keys: new KeyCount(`${path}/keys?keys=count`) };
 }
@@ -85,7 +85,7 @@ function bucketRow(entry) {
   return {
     attributes: { "data-key": entry.encoded },
     cells: [
-      entryName(entry, (name) => dataLink(bucketType, name)),
+      entryName(entry, { type: bucketType }),
       h("bdi", {}, escapeInvisible(bucketType)),
       ...(props ? [`${props.n_val} / ${props.r} / ${props.w}`, describeConcurrentWrites(props), durationLabel(props.ttl) || "None"] : [unknown, unknown, unknown]),
       keys?.view("Count", formatCount) ?? unknown,
@@ -96,13 +96,12 @@ function bucketRow(entry) {
 /** @returns {HTMLElement} */
 export function bucketsView() {
   const typeSelect = h("label", { class: "inline" }, "Bucket type",
-    h("select", { onchange(event) { location.hash = dataLink(event.currentTarget.value); } },
-      types.map((name) => h("option", { value: name, selected: name === type }, name === "default" ? "All types" : name))));
+    dropdown({}, types, type, (name) => { location.hash = dataLink(name); }, (name) => name === "default" ? "All types" : name));
   return h("div", { class: type !== "default" && "with-side" },
     h("section", { class: "listing" },
       h("div", { class: "bar" }, listing.toolbar(), types.length > 1 && typeSelect),
       listing.errorsView(),
       listing.entries?.length > 0 && table("buckets", COLUMNS, listing.entries.map(bucketRow)),
       listing.footer("There are no buckets yet. A bucket appears when you write its first key, which you can do with the form above.")),
-    type !== "default" && propsView(type, ""));
+    type !== "default" && propsView({ type, bucket: "" }));
 }

@@ -1,6 +1,6 @@
 // The causal history of a key: a diagram of its vector clock, with one row for each coordinator.
 
-import { h, svg } from "./dom.js";
+import { h, section, softText, svg } from "./dom.js";
 import { formatList } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
 import { colourClass } from "./state.js";
@@ -70,10 +70,10 @@ export function causalityPanel(explanation, lastWriteWins) {
     }),
   ];
   const text = summaryText(live, lastWriteWins);
-  return h("section", { class: "causality" }, h("h2", {}, "Causal history"), h("p", { class: "soft" }, text),
+  return section("causality", "Causal history", softText(text),
     svg("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} Your write would supersede the current versions.` },
       [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
         .map(([label, x, anchor]) => svg("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
       edges, rows.map(drawRow), svg("circle", { cx: next[0], cy: next[1], r: 12, class: "next-write" })),
-    h("p", { class: "soft" }, h("small", {}, "A line connects a write to the versions that it supersedes.")));
+    softText(h("small", {}, "A line connects a write to the versions that it supersedes.")));
 }

@@ -1,10 +1,10 @@
 // The live view of a bucket's change feed. It reads the feed with fetch, because an EventSource cannot send a token.
 
-import { bucketsPath, curlCommand, dataLink, decodeJSON, errorMessage, recordWarning, urlVia } from "./api.js";
+import { bucketPath, curlCommand, decodeJSON, errorMessage, recordWarning, urlVia } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { confirmAction } from "./confirm.js";
-import { commandBox, h, table } from "./dom.js";
-import { formatCount, plural } from "./format.js";
+import { button, commandBox, errorText, h, softText, table } from "./dom.js";
+import { formatCount, formatTime, plural } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
 import { scheduleRender } from "./state.js";
 
@@ -30,7 +30,7 @@ const SILENCE_MS = 25000;
  * @property {AbortController} [running] Set while the feed is followed.
  * @property {string} [command] The curl command for the latest request.
  * @property {string} [status]
- * @property {string} [error] Why the feed has ended.
+ * @property {string} [error]
  * @property {boolean} [isOff]
  *
  * @typedef {{status: number, code?: string, error: string}} Failure The status is 0 if the node did not respond.
@@ -119,30 +119,30 @@ async function follow(target, method) {
   }
 }
 
-/** @type {(target: Feed, place: {type: string, bucket: string}) => Promise<void>} */
+/** @type {(target: Feed, place: import("./data.js").Place) => Promise<void>} */
 async function turnOn(target, place) {
   const details = ["The nodes will log every change of this bucket on disk for 24 hours. The feed stays on when you stop watching."];
   if (await confirmAction({ title: "Turn the change feed on?", place, details, label: "Turn on" })) await follow(target, "POST");
 }
 
 /** @type {(place: import("./data.js").Place) => HTMLElement} */
-export function changesView({ type, bucket }) {
-  const path = `${bucketsPath(type)}/${encodeURIComponent(bucket)}/changes`;
+export function changesView(place) {
+  const path = `${bucketPath(place)}/changes`;
   if (path !== feed?.path) {
     feed?.running?.abort();
     feed = { path, changes: [], since: "now" };
   }
   const { changes, running, status, error, isOff } = feed, total = changes[0]?.number ?? 0;
-  const [label, onclick] = running ? ["Stop watching", stop] : isOff ? ["Turn the feed on", () => turnOn(feed, { type, bucket })] : ["Watch changes", () => follow(feed, "GET")];
+  const [label, onclick] = running ? ["Stop watching", stop] : isOff ? ["Turn the feed on", () => turnOn(feed, place)] : ["Watch changes", () => follow(feed, "GET")];
   const row = ({ number, time, key, text }) => ({
     attributes: { "data-key": number },
-    cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), text, new Date(time).toLocaleTimeString("en-GB")],
+    cells: [entryName(entryOf(key), place), text, formatTime(time / 1000)],
   });
   return h("section", { class: "listing live", "data-key": path },
-    h("div", { class: "bar" }, h("h2", {}, "Live changes"), h("button", { type: "button", onclick }, label)),
-    isOff ? h("p", { class: "soft", role: "status" }, "The change feed of this bucket is off. Once it is on, the cluster keeps changes for 24 hours.")
-      : error ? h("p", { class: "error", role: "alert" }, error) : !!running && h("p", { class: "soft", role: "status" }, status),
+    h("div", { class: "bar" }, h("h2", {}, "Live changes"), button(label, onclick)),
+    isOff ? h("p", { class: "soft", role: "status" }, "The change feed of this bucket is off.")
+      : error ? errorText(error) : !!running && h("p", { class: "soft", role: "status" }, status),
     total > 0 && table("changes", [{ name: "Key" }, { name: "Change" }, { name: "Received" }], changes.map(row)),
-    total > MAX_ROWS && h("p", { class: "soft" }, `The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
+    total > MAX_ROWS && softText(`The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
     !!running && commandBox(feed.command));
 }

@@ -2,12 +2,12 @@
 
 import { eventList, rebalancingPanel, repairPanel } from "./activity.js";
 import { MAX_SAMPLE_AGE, chartsPanel } from "./charts.js";
-import { h, memo, table } from "./dom.js";
+import { h, memo, section, swatch, table } from "./dom.js";
 import { formatBytes, formatCount, formatDuration, formatList, formatMillis, plural } from "./format.js";
 import { healthBanner, reasonLine, reasonOf } from "./health.js";
 import { hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
-import { colourClass, isUp, setState, state } from "./state.js";
+import { isUp, setState, state } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
@@ -32,7 +32,7 @@ export function clusterView(health) {
     state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
     h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
       h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
-    memo([state.pollCount, state.chartSpan, state.chartCursor], () => chartsPanel()),
+    memo([state.pollCount, state.chartSpan, state.chartCursor], chartsPanel),
   ];
 }
 
@@ -43,15 +43,13 @@ export function clusterView(health) {
  */
 function riskWarning(className, kinds) {
   const risks = (state.cluster.risks ?? []).filter(({ kind }) => kinds.includes(kind));
-  const names = state.cluster.members.map(({ name }) => name);
-  const lines = risks.map((risk) => reasonLine(reasonOf(risk, names)));
-  return lines.length > 0 && h("section", { class: `notice ${className}` }, lines);
+  return risks.length > 0 && h("section", { class: `notice ${className}` }, risks.map(reasonOf).map(reasonLine));
 }
 
 /** @returns {HTMLElement} */
 function nodesTable() {
   const hints = hintsByOwner();
-  return h("section", {}, h("h2", {}, "Nodes"),
+  return section(null, "Nodes",
     table("members", COLUMNS, [...sortedMembers().map((member) => memberRow(member, hints)), ...(state.change?.waiting || []).map(stagedRow)]));
 }
 
@@ -69,8 +67,7 @@ function memberRow(member, hints) {
   const hintOwners = (report.repair?.hints || []).filter((hint) => hint.count).map((hint) => hint.owner);
   const hintDetail = hintOwners.length ? `for ${hintOwners.length > 2 ? `${hintOwners.length} nodes` : formatList(hintOwners)}` : hints.has(name) && `${formatCount(hints.get(name))} to receive`;
   const highlight = () => setState({ highlightedMember: name }), unhighlight = () => setState({ highlightedMember: null });
-  const link = h("a", { class: "node-name", href: nodeLink(name), onfocus: highlight, onblur: unhighlight },
-    h("i", { class: `swatch ${colourClass(name)}${up ? "" : " unavailable"}` }), name);
+  const link = h("a", { class: "node-name", href: nodeLink(name), onfocus: highlight, onblur: unhighlight }, swatch(name, up), name);
   return {
     attributes: { "data-key": name, class: !up && "down", onpointerenter: highlight, onpointerleave: unhighlight },
     cells: [

@@ -1,7 +1,7 @@
 // @ts-check
 // The dialog in which the user confirms a change. Every action of the Data view that changes data or settings asks here first.
 
-import { commandBox, h } from "./dom.js";
+import { button, commandBox, definitions, h } from "./dom.js";
 import { formatName } from "./format.js";
 
 /**
@@ -17,7 +17,7 @@ import { formatName } from "./format.js";
 /** @type {(place: Question["place"]) => HTMLElement} */
 function placeView({ type, bucket, key }) {
   const names = [["Bucket type", type !== "default" && type], ["Bucket", bucket], ["Key", key]].filter(([, name]) => name);
-  return h("dl", {}, names.map(([label, name]) => [h("dt", {}, label), h("dd", {}, h("bdi", {}, formatName(name)))]));
+  return definitions(names.map(([label, name]) => [label, h("bdi", {}, formatName(name))]));
 }
 
 /** @type {(question: Question) => Promise<boolean>} Returns false if the user cancels or leaves the view, or if another dialog is open. */
@@ -31,8 +31,8 @@ export async function confirmAction({ title, place, details, label, destructive,
     details.filter(Boolean).map((detail) => h("p", {}, detail)),
     command && commandBox(command),
     h("div", { class: "actions" },
-      h("button", { type: "button", autofocus: true, onclick: cancel }, "Cancel"),
-      h("button", { type: "button", class: destructive ? "danger" : "main", onclick: accept }, label))));
+      button("Cancel", cancel, { autofocus: true }),
+      button(label, accept, { class: destructive ? "danger" : "main" }))));
   document.body.append(dialog);
   dialog.showModal();
   addEventListener("hashchange", cancel);

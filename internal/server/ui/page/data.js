@@ -2,12 +2,12 @@
 
 import { dataLink, isDotSegment, shellQuote } from "./api.js";
 import { bucketsView, openBuckets } from "./buckets.js";
-import { commandBox, h } from "./dom.js";
+import { commandBox, dropdown, form, h, inlineField, softText } from "./dom.js";
 import { formatName } from "./format.js";
 import { keysView, openKeys } from "./keys.js";
 import { cancelListing } from "./listing.js";
 import { objectView, openObject, reloadObject } from "./object.js";
-import { setState, state } from "./state.js";
+import { state } from "./state.js";
 
 /** @typedef {{type: string, bucket: string, key: string}} Place The key is empty for a bucket, and both are empty for the list of buckets. */
 
@@ -40,13 +40,13 @@ export function dataView() {
 
 /** @returns {HTMLElement} Chooses the node that gets the requests of this view, so that the user can work on each side of a network partition. */
 function coordinatorField() {
-  function onchange(event) {
-    setState({ coordinator: event.currentTarget.value });
+  function choose(name) {
+    state.coordinator = name;
     if (place.key && isAddressable()) reloadObject();
     else openData(place.bucket, place.key, place.type);
   }
-  return h("label", { class: "inline" }, "Coordinator", h("select", { name: "coordinator", onchange },
-    ["", ...state.chaos.nodes.map((node) => node.name)].map((name) => h("option", { value: name, selected: name === state.coordinator }, name || "Any node"))));
+  const names = ["", ...state.chaos.nodes.map((node) => node.name)];
+  return h("label", { class: "inline" }, "Coordinator", dropdown({ name: "coordinator" }, names, state.coordinator, choose, (name) => name || "Any node"));
 }
 
 /** @returns {HTMLElement} */
@@ -59,15 +59,9 @@ function breadcrumbs() {
 
 /** @returns {HTMLElement} The form that opens a bucket or key by name. The key does not have to exist. */
 function openForm() {
-  /** @param {SubmitEvent} event */
-  function onsubmit(event) {
-    event.preventDefault();
-    const { bucket, key } = event.currentTarget.elements;
-    location.hash = dataLink(place.type, bucket.value, key.value);
-  }
-  const field = (name, label) => h("input", { name, value: place[name], placeholder: label, "aria-label": label, required: name === "bucket", autocomplete: "off", spellcheck: "false" });
-  return h("form", { class: "open-key", "data-key": dataLink(place.type, place.bucket, place.key), onsubmit },
-    field("bucket", "Bucket"), field("key", "Key"), h("button", {}, "Open or create"));
+  const open = ({ bucket, key }) => { location.hash = dataLink(place.type, bucket.value, key.value); };
+  return form({ class: "open-key", "data-key": dataLink(place.type, place.bucket, place.key) }, open,
+    inlineField("bucket", "Bucket", { value: place.bucket, required: true }), inlineField("key", "Key", { value: place.key }), h("button", {}, "Open or create"));
 }
 
 /** @returns {HTMLElement} The shell command for a bucket or key that a browser cannot request. */
@@ -77,6 +71,6 @@ function shellAdvice() {
   // Without "--", a name that starts with a dash would be read as a flag.
   const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
   return h("section", { class: "stack" },
-    h("p", { class: "soft" }, "The console cannot open a bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
+    softText("The console cannot open a bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
     commandBox(words.map(shellQuote).join(" ")));
 }

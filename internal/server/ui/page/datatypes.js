@@ -16,7 +16,6 @@ import { decodeUTF8, isMissing, keyPath, parseJSON, propsPath, sendRequest } fro
 /** The data types of the bucket types that the first update creates. */
 export const BUILT_IN_TYPES = new Map([["counters", "counter"], ["gsets", "gset"], ["hlls", "hll"], ["maps", "map"], ["sets", "set"]]);
 
-/** What the console calls each data type. */
 export const TYPE_LABELS = { counter: "counter", set: "set", gset: "grow-only set", map: "map", hll: "HyperLogLog sketch" };
 
 export const COUNTER_CONTENT_TYPE = "application/riak_counter";
@@ -24,7 +23,7 @@ export const COUNTER_CONTENT_TYPE = "application/riak_counter";
 /** @type {(path: string, resource: string) => string} Turns the path of a key into that of its data type or counter. */
 export const typedPath = (path, resource) => path.replace(/\/keys(\/[^/]*)$/, `/${resource}$1`);
 
-/** @type {(path: string) => DataType} The Riak 1.4 counter of the key that has this path. */
+/** @type {(path: string) => DataType} */
 export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path, "counters"), legacy: true });
 
 /**
@@ -32,11 +31,11 @@ export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path,
  * @param {import("./data.js").Place} place
  * @returns {Promise<{dataType?: DataType, props?: Object<string, any>, failure?: import("./api.js").ApiResponse}>}
  */
-export async function fetchBucket({ type, bucket, key }) {
-  const response = await sendRequest("GET", propsPath(type, bucket));
+export async function fetchBucket(place) {
+  const response = await sendRequest("GET", propsPath(place));
   if (response.status !== 200 && !isMissing(response)) return { failure: response };
-  const props = parseJSON(response)?.props, name = props ? props.datatype : BUILT_IN_TYPES.get(type);
-  return { props, dataType: name && { name, path: typedPath(keyPath(bucket, key, type), "datatypes") } };
+  const props = parseJSON(response)?.props, name = props ? props.datatype : BUILT_IN_TYPES.get(place.type);
+  return { props, dataType: name && { name, path: typedPath(keyPath(place), "datatypes") } };
 }
 
 /** @type {(json: string) => any} Parses JSON whose numbers are integers, and returns them as strings. JSON.parse would round them. */

@@ -3,7 +3,7 @@
 import { curlCommand, dataLink, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { canCompress, charsetOf, compress, encodeText, restoreLineEndings } from "./content.js";
-import { commandBox, h, memo } from "./dom.js";
+import { button, checkbox, commandBox, dropdown, errorText, h, memo, section, softText, textField } from "./dom.js";
 import { forecastView, forecastWrite } from "./expiry.js";
 import { keepFocusNearby } from "./focus.js";
 import { formatBytes, formatName } from "./format.js";
@@ -88,7 +88,6 @@ function editDraft(object, draft, change) {
 }
 
 /**
- * Replaces the draft with one of the siblings.
  * @param {OpenObject} object
  * @param {Value} sibling
  * @param {string} label
@@ -119,8 +118,8 @@ export function withQuorums(path, ttl) {
 }
 
 /** @type {(object: OpenObject) => Object<string, string>} */
-function contextHeader({ read }) {
-  const context = read.headers.get("X-Cartwheel-Context");
+export function contextHeader({ read, dataType }) {
+  const context = dataType ? read.typed?.context : read.headers.get("X-Cartwheel-Context");
   return context ? { "X-Cartwheel-Context": context } : {};
 }
 
@@ -274,67 +273,55 @@ function fileField(object) {
   return h("label", {}, "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
 }
 
-/** @type {(object: OpenObject) => HTMLElement} The fields for the content type, the TTL and the write quorums. */
+/** @type {(object: OpenObject) => HTMLElement} */
 function optionFields(object) {
-  const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
-  const input = (label, name, placeholder) => h("label", {}, label, h("input", {
-    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, draft, { [name]: event.currentTarget.value }) }));
-  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(replicas));
+  const { draft } = object;
+  const input = (label, name, placeholder) => h("label", {}, label, textField({
+    name, "data-key": draft.id, value: draft[name], placeholder, oninput: (event) => editDraft(object, draft, { [name]: event.currentTarget.value }) }));
+  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(object));
 }
 
-/** @type {(replicas: number) => HTMLElement[]} The fields for W and DW. */
-export function quorumFields(replicas) {
+/** @type {(object: OpenObject) => HTMLElement[]} */
+export function quorumFields({ explanation, read }) {
+  const replicas = explanation?.n || read.receipt?.n || 3;
   const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all", ...zoneQuorums()];
-  const select = (label, name, help) => {
+  const field = (label, name) => {
     if (!levels.includes(quorums[name])) quorums[name] = "";
-    return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; scheduleRender(); } },
-      levels.map((level) => h("option", { value: level, selected: level === quorums[name] }, level || "Bucket default"))));
+    return h("label", {}, label, dropdown({ name }, levels, quorums[name], (level) => { quorums[name] = level; }, (level) => level || "Bucket default"));
   };
-  return [
-    select("Write quorum (W)", "w", "The number of replicas that must acknowledge the write"),
-    select("Durable writes (DW)", "dw", "The number of replicas that must have stored the write. The write waits for the larger of W and DW."),
-  ];
+  return [field("Write quorum (W)", "w"), field("Durable writes (DW)", "dw")];
 }
-
-/** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help?: string) => HTMLElement} */
-export const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
-  h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); scheduleRender(); } }), h("span", {}, label, h("small", {}, help)));
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
 function actionButtons(object, canWrite) {
   const { draft, outcome, place, isSending, read: { values } } = object;
-  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled: disabled || isSending, onclick: () => keepFocusNearby(action) }, label);
+  const action = (label, run, style, disabled) => button(label, () => keepFocusNearby(run), { class: style, disabled: disabled || isSending });
   return h("div", { class: "actions" },
-    button(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
-    values.length > 0 && button("Delete…", () => deleteKey(object)),
+    action(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
+    values.length > 0 && action("Delete…", () => deleteKey(object)),
     !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
-    draft.previous ? button("Restore my changes", () => editDraft(object, draft.previous), "quiet")
-      : draft.edits > 0 && button("Discard my changes", () => { object.draft = null; }, "quiet"),
+    draft.previous ? action("Restore my changes", () => editDraft(object, draft.previous), "quiet")
+      : draft.edits > 0 && action("Discard my changes", () => { object.draft = null; }, "quiet"),
     isSending ? h("span", { role: "status", class: "soft" }, "Sending…") : outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
 }
 
 /** @type {(object: OpenObject) => HTMLElement} */
 export function editorPanel(object) {
-  const { values, headers, receipt } = object.read, draft = currentDraft(object);
+  const { values, headers } = object.read, draft = currentDraft(object);
   if (draft.needsChoice) {
-    return h("section", { class: "editor" }, h("h2", {}, "Merge the siblings"), h("p", {}, draft.origin), actionButtons(object, false));
+    return section("editor", "Merge the siblings", h("p", {}, draft.origin), actionButtons(object, false));
   }
   const { note, error, forecast, command, isValid } = planWrite(object);
-  const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."
-    : isLinearizable(object.read) ? "The write succeeds only if the key has not changed since you read it."
-      : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
-        : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
-  return h("section", { class: "editor" },
-    h("h2", {}, values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value"),
-    draft.origin && h("p", { class: "soft" }, draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
+  return section("editor", values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value",
+    draft.origin && softText(draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
     fileField(object),
     optionFields(object),
-    draft.type.includes("json") && !draft.notEditable && !draft.file && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
-    error ? h("p", { class: "error" }, error) : !!note && h("p", { class: "soft" }, note),
+    draft.type.includes("json") && !draft.notEditable && !draft.file && !isJSON(draft.text) && errorText("The value is not valid JSON."),
+    error ? errorText(error) : !!note && softText(note),
     forecastView(forecast),
-    !draft.ttl && currentExpiry(object) && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry }), "Keep the current expiry time"),
-    headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => editDraft(object, draft, { blind: !checked }), "Send the context", contextHelp),
+    !draft.ttl && currentExpiry(object) && checkbox("Keep the current expiry time", draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry })),
+    headers.has("X-Cartwheel-Context") && checkbox("Send the context", !draft.blind, (checked) => editDraft(object, draft, { blind: !checked })),
     actionButtons(object, isValid),
     isValid && commandBox(command));
 }

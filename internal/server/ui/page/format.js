@@ -19,6 +19,9 @@ export const formatCount = (n) => n == null ? "–" : Math.round(n).toLocaleStri
 /** @type {(names: string[]) => string} Returns "a, b and c". */
 export const formatList = (names) => names.length < 2 ? names.join("") : names.slice(0, -1).join(", ") + " and " + names.at(-1);
 
+/** @type {(names: string[]) => string} Returns "a is" or "a and b are". */
+export const formatSubject = (names) => `${formatList(names)} ${names.length > 1 ? "are" : "is"}`;
+
 /** @type {(n: ?number) => string} */
 export function formatBytes(n) {
   if (n == null) return "–";

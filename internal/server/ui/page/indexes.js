@@ -1,8 +1,8 @@
 // The declared indexes of a bucket, and the forms that query them and add an index.
 
-import { bucketsPath, curlCommand, dataLink, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { bucketPath, curlCommand, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { commandBox, h, table } from "./dom.js";
+import { button, commandBox, errorText, form, h, inlineField, table, textField } from "./dom.js";
 import { escapeInvisible, formatName } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
 import { scheduleRender, state } from "./state.js";
@@ -10,12 +10,14 @@ import { scheduleRender, state } from "./state.js";
 const PAGE_SIZE = 25, RELOAD_INTERVAL_MS = 4000;
 
 /**
+ * @typedef {import("./data.js").Place} Place
+ *
  * @typedef {object} Panel
  * @property {string} path The route of the bucket's indexes.
  * @property {Object<string, {from: string | string[], state: string, done?: number}>} indexes
  * @property {number} reloadAt
- * @property {boolean} [isAdding] Whether a new index is being declared.
- * @property {string} [addError] Why the last index could not be added.
+ * @property {boolean} [isAdding]
+ * @property {string} [addError]
  * @property {string} [error] Why the indexes could not be loaded.
  * @property {{query?: string, url?: string, hits?: string[][], next?: string, error?: string}} [page] A hit is a percent-encoded term and key.
  */
@@ -42,35 +44,34 @@ async function loadHits(query, continuation) {
   scheduleRender();
 }
 
-/** @param {SubmitEvent} event */
-function onsubmit(event) {
-  event.preventDefault();
-  const { index, from, to } = event.currentTarget.elements, segments = [index.value, from.value, to.value || from.value];
+/** @param {Object<string, HTMLInputElement>} inputs */
+function queryIndex({ index, from, to }) {
+  const segments = [index.value, from.value, to.value || from.value];
   if (segments.some(isDotSegment)) panel.page = { error: "Browsers remove “.” and “..” from a URL. Use “cartwheel query” for these terms." };
   else loadHits(`${panel.path}/${segments.map(encodeURIComponent).join("/")}?return_terms=true&max_results=${PAGE_SIZE}&encoding=url`);
   scheduleRender();
 }
 
-/** @type {(place: import("./data.js").Place) => unknown[]} */
-function hitsView({ type, bucket }) {
+/** @type {(place: Place) => unknown[]} */
+function hitsView(place) {
   const { query, url, hits, next, error } = panel.page;
-  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), h("bdi", {}, formatName(entryOf(term).name ?? term))] });
+  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), place), h("bdi", {}, formatName(entryOf(term).name ?? term))] });
   return [
-    error ? h("p", { class: "error", role: "alert" }, error) : hits?.length ? table("hits", [{ name: "Key" }, { name: "Term" }], hits.map(row))
+    error ? errorText(error) : hits?.length ? table("hits", [{ name: "Key" }, { name: "Term" }], hits.map(row))
       : h("p", { class: "soft", role: "status" }, hits ? "No further keys match." : "Loading…"),
-    !!next && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => loadHits(query, next) }, "Next hits")),
+    !!next && h("div", { class: "actions" }, button("Next hits", () => loadHits(query, next))),
     url && commandBox(curlCommand("GET", url)),
   ];
 }
 
 /**
  * Adds an index to the property "indexes". The indexes are read again first, because a PUT would replace an index of the same name.
- * @param {import("./data.js").Place} place
+ * @param {Place} place
  * @param {string} name
  * @param {string} pointer
  * @returns {Promise<string>} Why the index was not added, or "".
  */
-async function declareIndex({ type, bucket }, name, pointer) {
+async function declareIndex(place, name, pointer) {
   const { bodies, error } = await readSettings(panel.path);
   if (error) return error;
   const [{ indexes }] = bodies;
@@ -80,58 +81,50 @@ async function declareIndex({ type, bucket }, name, pointer) {
   // PreviousRelease: a load balancer may pick a member of 0.14.0, which replaces all of the bucket's own declarations.
   const mayReplace = [...state.nodes.values()].some(({ version }) => /^v?0\.14\./.test(version));
   const repeated = Object.entries(indexes).filter(([, index]) => mayReplace && (!index.inherited || index.also_own)).map(([other, index]) => [other, index.from]);
-  const body = JSON.stringify({ indexes: Object.fromEntries([...repeated, [name, pointer]]) });
-  const response = await sendRequest("PUT", propsPath(type, bucket), { headers: { "Content-Type": "application/json" }, body });
+  const response = await sendRequest("PUT", propsPath(place), jsonRequest({ indexes: Object.fromEntries([...repeated, [name, pointer]]) }));
   return response.status === 204 ? "" : describeFailure(response);
 }
 
-/** @type {(place: import("./data.js").Place, form: HTMLFormElement) => Promise<void>} */
-async function addIndex(place, form) {
-  const target = panel, name = form.elements.field.value.toLowerCase(), pointer = form.elements.pointer.value;
+/** @type {(place: Place, inputs: Object<string, HTMLInputElement>) => Promise<void>} */
+async function addIndex(place, inputs) {
+  const target = panel, name = inputs.field.value.toLowerCase(), pointer = inputs.pointer.value;
   const details = [`The nodes will read every value of the bucket to index the field “${escapeInvisible(pointer)}”. Queries of the index fail until it is ready.`];
   if (!await confirmAction({ title: `Add the index ${escapeInvisible(name)}?`, place, details, label: "Add" })) return;
   Object.assign(target, { isAdding: true, addError: "" });
   scheduleRender();
   target.addError = await declareIndex(place, name, pointer);
   target.isAdding = false;
-  if (!target.addError) form.reset();
+  if (!target.addError) inputs.field.form.reset();
   await loadIndexes(target);
 }
 
-/** @type {(place: import("./data.js").Place) => HTMLElement} */
+/** @type {(place: Place) => HTMLElement} */
 function addIndexForm(place) {
-  const advice = "The name ends in _bin for strings, _int for integers, or _num for all numbers.";
   /** @type {(label: string, attributes: import("./dom.js").Attributes) => HTMLElement} */
-  const field = (label, attributes) => h("label", {}, label, h("input", { required: true, autocomplete: "off", spellcheck: "false", ...attributes }));
-  /** @param {SubmitEvent} event */
-  function submit(event) {
-    event.preventDefault();
-    addIndex(place, event.currentTarget);
-  }
+  const field = (label, attributes) => h("label", {}, label, textField({ required: true, ...attributes }));
   return h("details", {}, h("summary", {}, "Add an index"),
-    h("form", { class: "actions", onsubmit: submit },
-      field("Name", { name: "field", placeholder: "email_bin", pattern: ".+_(bin|int|num)", title: advice }),
+    form({ class: "actions" }, (inputs) => addIndex(place, inputs),
+      field("Name", { name: "field", placeholder: "email_bin", pattern: ".+_(bin|int|num)" }),
       field("JSON Pointer of the field", { name: "pointer", placeholder: "/email", pattern: "/.*", title: "A JSON Pointer starts with a slash." }),
       h("button", { disabled: panel.isAdding }, "Add index…")),
-    h("small", {}, advice),
-    !!panel.addError && h("p", { class: "error", role: "alert" }, panel.addError));
+    h("small", {}, "The name ends in _bin for strings, _int for integers, or _num for all numbers."),
+    errorText(panel.addError));
 }
 
-/** @type {(place: import("./data.js").Place) => HTMLElement} */
+/** @type {(place: Place) => HTMLElement} */
 export function indexesView(place) {
-  const path = `${bucketsPath(place.type)}/${encodeURIComponent(place.bucket)}/index`;
+  const path = `${bucketPath(place)}/index`;
   if (path !== panel?.path) panel = { path, indexes: {}, reloadAt: 0 };
   if (Date.now() > panel.reloadAt) loadIndexes(panel);
   const indexes = Object.entries(panel.indexes);
-  const field = (name, label, list) => h("input", { name, list, placeholder: label, "aria-label": label, required: name !== "to", autocomplete: "off" });
   return h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
-    !!panel.error && h("p", { class: "error" }, panel.error),
+    errorText(panel.error),
     indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state: progress, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[progress] ?? `Building, ${Math.floor(100 * done)}%`] }))),
-    indexes.length > 0 && h("form", { class: "actions", onsubmit },
-      field("index", "Index", "index-names"), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),
-      field("from", "Term, or lowest term"), field("to", "Highest term (optional)"), h("button", {}, "Query")),
+    indexes.length > 0 && form({ class: "actions" }, queryIndex,
+      inlineField("index", "Index", { list: "index-names", required: true }), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),
+      inlineField("from", "Term, or lowest term", { required: true }), inlineField("to", "Highest term (optional)"), h("button", {}, "Query")),
     panel.page && hitsView(place),
     addIndexForm(place));
 }

@@ -1,13 +1,13 @@
 // The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
 
-import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
+import { bucketPath, errorMessage, isDotSegment, parseJSON, sendRequest } from "./api.js";
 import { changesView } from "./changes.js";
 import { decodeText } from "./content.js";
 import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
-import { h, table } from "./dom.js";
+import { h, section, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDate, formatDuration } from "./format.js";
 import { indexesView } from "./indexes.js";
-import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
+import { KeyCount, Listing, entryName } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
 import { mergeReplicas } from "./replicas.js";
 import { state } from "./state.js";
@@ -41,7 +41,7 @@ let keyCount, countedEntries;
 
 /** @param {import("./data.js").Place} bucket */
 export function openKeys(bucket) {
-  const path = `${bucketsPath(bucket.type)}/${encodeURIComponent(bucket.bucket)}/keys`;
+  const path = `${bucketPath(bucket)}/keys`;
   place = bucket;
   if (path !== listing?.path) listing = new Listing("keys", path, loadDetails, BUILT_IN_TYPES.has(bucket.type));
   listing.load();
@@ -65,7 +65,7 @@ async function loadDetails(entry, signal) {
   const versions = mergeReplicas(explanation).live, newest = versions.findLast((version) => !version.deleted);
   if (!newest) return { versions, preview: previewNote("No owner has a value") };
   if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: previewNote(`Too large to preview (${newest.content_type})`) };
-  return { versions, preview: hasPath(entry) ? await loadPreview(path, newest, signal) : previewNote("No preview") };
+  return { versions, preview: isDotSegment(entry.name) ? previewNote("No preview") : await loadPreview(path, newest, signal) };
 }
 
 /**
@@ -122,19 +122,18 @@ function keyRow(entry, showsSiblings) {
   ];
   return {
     attributes: { "data-key": entry.encoded },
-    cells: [entryName(entry, (name) => dataLink(place.type, place.bucket, name)), ...figures,
+    cells: [entryName(entry, place), ...figures,
       h("span", { class: `preview ${preview.isValue ? "mono" : "soft"}`, title: preview.text }, preview.text)],
   };
 }
 
 /** @returns {HTMLElement} */
 export function keysView() {
-  const properties = propsView(place.type, place.bucket), props = currentProps();
+  const properties = propsView(place), props = currentProps();
   if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("keys=count")), listing.entries];
   const hasOnlyTypedValues = props ? !!props.datatype : BUILT_IN_TYPES.has(place.type); // Such values have no index terms.
   return h("div", { class: "stack" },
-    h("section", { class: "listing" },
-      h("h2", {}, "Keys"),
+    section("listing", "Keys",
       listing.toolbar(),
       listing.errorsView(),
       listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),

@@ -1,13 +1,13 @@
 // The Lab view, which has a tutorial on quorums and the controls for fault injection. It needs "cartwheel dev --chaos".
 
-import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
-import { commandBox, h, svg } from "./dom.js";
+import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, jsonRequest, keyPath, parseJSON, parseSiblings, parseValue, sendRequest } from "./api.js";
+import { button, commandBox, errorText, h, section, softText, svg, swatch } from "./dom.js";
 import { keepFocus, keepFocusNearby } from "./focus.js";
 import { formatList } from "./format.js";
 import { awaitRepair, readRepairCounters } from "./lab-repair.js";
 import { formatDelay, latencyControls } from "./latency.js";
 import { poll } from "./poll.js";
-import { fetchExplanation, predictOutcome, replicaDiagram } from "./replicas.js";
+import { fetchExplanation, replicaDiagram } from "./replicas.js";
 import { colourClass, isUp, scheduleRender, state } from "./state.js";
 
 /**
@@ -16,13 +16,13 @@ import { colourClass, isUp, scheduleRender, state } from "./state.js";
  * @property {string} line
  * @property {string} [curl]
  * @property {?string} [context]
- * @property {string} [code] The code of an error response.
+ * @property {string} [code]
  * @property {string[]} [values] The values that a read has returned.
  * @property {() => Promise<StepResult>} [retry] Repeats a read that a network partition has spoilt.
  * @property {string} [mechanism] The repair mechanism that was observed, which the title of the step then names.
  */
 
-const BUCKET = "lab", KEY = "tea", PATH = keyPath(BUCKET, KEY);
+const KEY = "tea", PLACE = { type: "default", bucket: "lab", key: KEY }, PATH = keyPath(PLACE);
 
 /** The state of the Lab. valueTexts maps each vtag to the start of its value, and results has each step's StepResults. */
 const lab = { explanation: null, valueTexts: new Map(), refreshedAt: 0, step: 0, results: [], busy: false, lastCommand: null, error: "" };
@@ -31,14 +31,13 @@ const lab = { explanation: null, valueTexts: new Map(), refreshedAt: 0, step: 0,
 let countersWhileDown = new Map();
 
 /** @returns {Promise<?import("./replicas.js").Explanation>} Inspects the replicas of the tutorial's key without repairing them. */
-const explainKey = () => fetchExplanation({ type: "default", bucket: BUCKET, key: KEY }, { r: 2, w: 2, strict: false });
+const explainKey = () => fetchExplanation(PLACE, { r: 2, w: 2, strict: false });
 
-/** @type {(response: import("./api.js").ApiResponse) => import("./values.js").Value[]} The values that a read has returned. */
-const valuesOf = (response) => response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
-
-/** @type {(values: import("./values.js").Value[]) => void} */
-function rememberValues(values) {
+/** @type {(response: import("./api.js").ApiResponse) => string[]} Returns the texts that a read has found, and keeps them for the legend. */
+function rememberValues(response) {
+  const values = response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
   for (const value of values) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
+  return values.map((value) => decodeUTF8(value.data));
 }
 
 /** Inspects the replicas of the tutorial's key, and reads the key if it has a value that the Lab has not seen. */
@@ -46,7 +45,7 @@ async function refreshKey() {
   lab.refreshedAt = Date.now();
   lab.explanation = await explainKey() || lab.explanation;
   if (lab.explanation?.live.some((version) => !version.deleted && !lab.valueTexts.has(version.vtag))) {
-    rememberValues(valuesOf(await sendRequest("GET", PATH)));
+    rememberValues(await sendRequest("GET", PATH));
   }
   await retryLastRequest();
   scheduleRender();
@@ -56,14 +55,14 @@ async function refreshKey() {
 
 /** @type {(operation: string, body?: object) => Promise<import("./api.js").ApiResponse>} Sends POST /chaos/OPERATION, and then polls. */
 async function runChaosOperation(operation, body = {}) {
-  const path = `/chaos/${operation}`, request = { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+  const path = `/chaos/${operation}`, request = jsonRequest(body);
   lab.busy = true;
   lab.lastCommand = curlCommand("POST", path, { ...request, flags: "-s" });
   lab.error = "";
   scheduleRender();
   const response = await sendRequest("POST", path, request);
   lab.busy = false;
-  if (response.status === 200) state.chaos = JSON.parse(decodeUTF8(response.data));
+  if (response.status === 200) state.chaos = parseJSON(response);
   else lab.error = errorMessage(response);
   scheduleRender();
   poll();
@@ -95,24 +94,24 @@ async function splitNodes(group, others) {
 /** @type {(names: string[]) => HTMLElement[]} A button for each size of the smaller group. */
 const splitButtons = (names) => Array.from({ length: Math.floor(names.length / 2) }, (_, i) => {
   const group = names.slice(0, i + 1), others = names.slice(i + 1);
-  return h("button", { type: "button", disabled: lab.busy, onclick: () => keepFocusNearby(() => splitNodes(group, others)) }, `Split off ${formatList(group)}`);
+  return button(`Split off ${formatList(group)}`, () => keepFocusNearby(() => splitNodes(group, others)), { disabled: lab.busy });
 });
 
 /** @returns {HTMLElement} */
 function faultPanel() {
   const { nodes, cuts } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
-  const nodeButton = (name, operation, node) => h("button", { type: "button", disabled: lab.busy, onclick: () => operate(operation, { node }), "aria-label": `${name} ${node}` }, name);
+  const nodeButton = (name, operation, node) => button(name, () => operate(operation, { node }), { disabled: lab.busy, "aria-label": `${name} ${node}` });
   return h("section", { class: "faults" },
-    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), h("button", { type: "button", disabled: !hasFaults || lab.busy, onclick: () => keepFocusNearby(healAll) }, "Heal all")),
+    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), button("Heal all", () => keepFocusNearby(healAll), { disabled: !hasFaults || lab.busy })),
     linkDiagram(nodes, cuts, state.chaos.links),
     h("small", {}, "Click a link to partition two nodes from each other."),
     h("div", { class: "actions" }, splitButtons(nodes.map((n) => n.name))),
     h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
-      h("i", { class: `swatch ${colourClass(n.name)}${n.state === "running" ? "" : " unavailable"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
+      swatch(n.name, n.state === "running"), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
       h("span", { class: "actions" }, n.state === "dead" ? nodeButton("Start", "start", n.name)
         : [n.state === "paused" ? nodeButton("Resume", "resume", n.name) : nodeButton("Pause", "pause", n.name), nodeButton("Kill", "kill", n.name), nodeButton("Restart", "restart", n.name)])))),
     latencyControls(state.chaos, lab.busy, operate),
-    lab.error && h("p", { class: "error", role: "alert" }, lab.error),
+    errorText(lab.error),
     lab.lastCommand && commandBox(lab.lastCommand));
 }
 
@@ -131,46 +130,43 @@ function linkDiagram(nodes, cuts, delays) {
   const isCut = (a, b) => cuts.some((c) => c.from === a && c.to === b), lines = [], labels = [];
   const delayOf = new Map(delays.map((d) => [`${d.from} ${d.to}`, d]));
   nodes.forEach((a, i) => nodes.slice(i + 1).forEach((b, k) => {
-    const cutForward = isCut(a.name, b.name), cutBackward = isCut(b.name, a.name), cut = cutForward || cutBackward;
-    const [x1, y1] = positions[i], [x2, y2] = positions[i + 1 + k], line = `M${x1.toFixed(1)} ${y1.toFixed(1)}L${x2.toFixed(1)} ${y2.toFixed(1)}`;
+    const cut = isCut(a.name, b.name) || isCut(b.name, a.name);
+    const [x1, y1] = positions[i], [x2, y2] = positions[i + 1 + k], line = `M${x1} ${y1}L${x2} ${y2}`;
     const toggle = () => lab.busy || (cut ? runChaosOperation("heal", { keep_delays: true }) : runChaosOperation("cut", { from: a.name, to: b.name }));
     const delay = delayOf.get(`${a.name} ${b.name}`), roundTrip = delay ? ` (round trip ${formatDelay(delay)})` : "";
     if (delay && delays.length <= MAX_LABELS) {
       const along = 2 * (k + 1) === nodes.length && nodes.length > 2 ? .33 : .5; // diameters cross at their midpoints
-      labels.push(svg("text", { class: "round-trip", "text-anchor": "middle", x: (x1 + (x2 - x1) * along).toFixed(1), y: (y1 + (y2 - y1) * along + 4).toFixed(1) }, String(+delay.round_trip_ms.toFixed(1))));
+      labels.push(svg("text", { class: "round-trip", "text-anchor": "middle", x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
     }
-    lines.push(svg("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0,
-      "aria-label": cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`,
+    const label = cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`;
+    lines.push(svg("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": label,
       onclick: toggle, onkeydown(event) { if (event.key === "Enter" || event.key === " ") { event.preventDefault(); toggle(); } } },
-      svg("path", { class: "hit", d: line }), svg("path", { d: line }), svg("title", {}, cut ? "Heal all network partitions" : `Cut the link between ${a.name} and ${b.name}${roundTrip}`)));
+      svg("path", { class: "hit", d: line }), svg("path", { d: line }), svg("title", {}, label)));
   }));
   return svg("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
     labels.length > 0 && svg("text", { class: "round-trip", x: -148, y: 114 }, "Round trips in ms"),
-    nodes.map((n, i) => svg("g", { class: `node-circle ${n.state === "running" ? "idle" : "unavailable"} ${colourClass(n.name)}`, transform: `translate(${positions[i].map((v) => v.toFixed(1)).join(" ")})` }, svg("circle", { r: 21 }), svg("text", { "text-anchor": "middle", y: 5 }, n.name))));
+    nodes.map((n, i) => svg("g", { class: `node-circle ${n.state === "running" ? "idle" : "unavailable"} ${colourClass(n.name)}`, transform: `translate(${positions[i]})` }, svg("circle", { r: 21 }), svg("text", { "text-anchor": "middle", y: 5 }, n.name))));
 }
 
 // The tutorial.
 
-const TEXT_HEADERS = { "Content-Type": "text/plain" };
+/** @type {(texts: string[]) => string} */
+const quoteList = (texts) => formatList(texts.map((text) => `“${text}”`));
 
 /**
  * Reads or writes the tutorial's key, with the given node as the coordinator.
  * @type {(node: string, method: string, query: string, options?: {body?: string, context?: ?string}) => Promise<StepResult>}
  */
 async function requestVia(node, method, query, { body, context } = {}) {
-  const headers = { ...(method === "PUT" && TEXT_HEADERS), ...(context && { "X-Cartwheel-Context": context }) };
+  const headers = { ...(method === "PUT" && { "Content-Type": "text/plain" }), ...(context && { "X-Cartwheel-Context": context }) };
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
-  const values = valuesOf(response), ok = response.status === 204 || values.length > 0;
-  rememberValues(values); // A read for the diagram could cause read repair.
-  const found = values.length ? ` with ${formatList(values.map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
+  const values = rememberValues(response); // A read for the diagram could cause read repair.
+  const ok = response.status === 204 || values.length > 0, found = values.length ? ` with ${quoteList(values)}` : "";
   const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
-  return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values: values.map((v) => decodeUTF8(v.data)),
+  return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values,
     line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${reason}`}`,
     curl: curlCommand(method, PATH + query, { via: node, headers, body, flags: "-si" }) };
 }
-
-/** @type {(names: string[]) => string[]} */
-const onlyUp = (names) => names.filter(isUp);
 
 /**
  * Reads the key, and sends requests that need its context. It stops after a read that has no context.
@@ -186,7 +182,7 @@ async function readExpecting(node, ...expected) {
   const read = await requestVia(node, "GET", "?r=2");
   const matches = read.values.every((value) => expected.includes(value)) && expected.every((value) => read.values.includes(value));
   if (!read.ok || matches) return read;
-  return { ...read, ok: false, line: `${read.line} This step expects ${formatList(expected.map((value) => `“${value}”`))}. Heal all faults, and start again.` };
+  return { ...read, ok: false, line: `${read.line} This step expects ${quoteList(expected)}. Heal all faults, and start again.` };
 }
 
 /** @type {(node: string) => Promise<StepResult>} Reads the two siblings. During a network partition, a read may see only one of them. */
@@ -207,7 +203,7 @@ async function retryLastRequest() {
   lab.step = step + 1;
 }
 
-/** @type {(node: string, send: () => Promise<StepResult[]>) => Promise<StepResult[]>} Sends requests only if the node is down. */
+/** @type {(node: string, send: () => Promise<StepResult[]>) => Promise<StepResult[]>} */
 async function whileDown(node, send) {
   const isDown = state.chaos.nodes.some((n) => n.name === node && n.state === "dead");
   return isDown ? send() : [{ ok: false, line: `This step needs ${node} to be down. Click “Start again”.` }];
@@ -239,7 +235,7 @@ const STEPS = [
     button: "Write “green”",
     run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "green" })] },
   { title: "Read from another node",
-    text: ({ owners, other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
+    text: ({ other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
     button: "Read with R = 2",
     run: async ({ other }) => [await readExpecting(other, "green")] },
   { title: "Kill a node",
@@ -257,7 +253,7 @@ const STEPS = [
     button: "Read with R = 2, then R = 3",
     run: ({ owners }) => whileDown(owners[2], () => compareQuorums(owners[1])) },
   { title: "Watch the repair",
-    text: ({ owners }) => `Start ${owners[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${owners[2]} becomes “black” without another client request. The Lab reads the nodes’ counters to tell which mechanism has run.`,
+    text: ({ owners }) => `Start ${owners[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${owners[2]} becomes “black” without another client request.`,
     button: ({ owners }) => `Start ${owners[2]}`,
     run: ({ owners }) => startAndWatch(owners[2]) },
   { title: "Write concurrently",
@@ -299,20 +295,20 @@ const nextControl = () => document.querySelector(".tutorial button.main, .tutori
 
 /** @type {(explanation: import("./replicas.js").Explanation) => HTMLElement} */
 function tutorialPanel(explanation) {
-  const owners = explanation.owners.map((owner) => owner.name), other = onlyUp(explanation.preference.slice(owners.length))[0] || owners[1], roles = { owners, other };
+  const owners = explanation.owners.map((owner) => owner.name), other = explanation.preference.slice(owners.length).find(isUp) || owners[1], roles = { owners, other };
   const resolve = (text) => typeof text === "function" ? text(roles) : text;
   return h("section", { class: "tutorial" },
     h("h1", {}, "Quorums, step by step"),
-    h("p", { class: "soft" }, "Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
+    softText("Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
     h("ol", {}, STEPS.map((step, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
       h("h2", {}, [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
       i <= lab.step && [i === lab.step && h("p", {}, resolve(step.text)),
         lab.results[i]?.map((result) => h("p", { class: `result${result.ok ? "" : " error"}` }, result.line)),
-        i === lab.step && h("button", { type: "button", class: "main", disabled: lab.busy, onclick: () => keepFocus(() => runStep(i, roles), nextControl) }, resolve(step.button)),
+        i === lab.step && button(resolve(step.button), () => keepFocus(() => runStep(i, roles), nextControl), { class: "main", disabled: lab.busy }),
         lab.results[i]?.[0].curl && i >= lab.step - 1 && commandBox(lab.results[i].flatMap((result) => result.curl ?? []).join("\n"))]))),
     lab.step > 0 && h("p", { class: "actions" },
-      lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "Open the key in the Data view")],
-      h("button", { type: "button", disabled: lab.busy, onclick: () => keepFocus(startAgain, nextControl) }, "Start again")));
+      lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/lab/${KEY}` }, "Open the key in the Data view")],
+      button("Start again", () => keepFocus(startAgain, nextControl), { disabled: lab.busy })));
 }
 
 /** @returns {HTMLElement} The way to the Lab from the console of a node, which cannot inject faults. */
@@ -323,7 +319,7 @@ function directionsPanel() {
     state.labURL ? h("p", {}, h("a", { href: state.labURL }, "Open the Lab"), ". It has its own address, so that it keeps working when you kill this node.") : [
       h("p", {}, "This cluster does not allow fault injection. If you started it with “make run”, press Ctrl-C there, which deletes its temporary data, and run this command. A link to the Lab then appears here."),
       commandBox("make run ARGS='--chaos --nodes 4'"),
-      h("p", { class: "soft" }, "With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
+      softText("With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
 }
 
 /** @returns {HTMLElement} */
@@ -331,13 +327,12 @@ export function labView() {
   if (!state.chaos) return directionsPanel();
   if (Date.now() - lab.refreshedAt > 1900) refreshKey();
   const explanation = lab.explanation;
-  if (!explanation) return h("p", { class: "soft" }, "Loading…");
+  if (!explanation) return softText("Loading…");
   const values = explanation.live.filter((version) => !version.deleted);
   return h("div", { class: "lab" }, tutorialPanel(explanation),
-    h("section", { class: "key" }, h("h2", {}, `Replicas of the key “${KEY}”`),
-      state.ring && replicaDiagram(explanation, predictOutcome(explanation, "write")),
+    section("key", `Replicas of the key “${KEY}”`,
+      state.ring && replicaDiagram(explanation, explanation.write),
       values.length > 0 && h("p", { class: "legend" }, values.map((version) => h("span", {}, h("b", { class: "letter" }, version.letter), lab.valueTexts.get(version.vtag) ?? "…"))),
-      h("p", { class: "soft" }, values.length > 1 ? "These values are siblings from concurrent writes. " : "",
-        "The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
+      softText("The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
     faultPanel());
 }

@@ -1,7 +1,7 @@
 // A list of buckets or keys that is loaded one page at a time, together with the details of each row.
 
-import { curlCommand, errorMessage, isDotSegment, isMissing, parseJSON, sendRequest } from "./api.js";
-import { commandBox, h } from "./dom.js";
+import { curlCommand, dataLink, errorMessage, isMissing, parseJSON, sendRequest } from "./api.js";
+import { button, commandBox, form, h, inlineField } from "./dom.js";
 import { formatCount, formatName } from "./format.js";
 import { scheduleRender } from "./state.js";
 
@@ -21,7 +21,7 @@ const CONCURRENCY = 3;
  * @property {Entry[]} entries
  * @property {any} [next] The continuation of the next page, if there is one.
  * @property {string[]} errors Says what is missing from the page.
- * @property {string[]} urls The requests that were sent for the page.
+ * @property {string[]} urls
  */
 
 /** Aborts the requests for the page that is being loaded. Only one listing is visible at a time. */
@@ -38,18 +38,15 @@ export function entryOf(encoded) {
   try { return { encoded, name: decodeURIComponent(encoded) }; } catch { return { encoded, name: null }; }
 }
 
-/** @type {(entry: Entry) => boolean} Whether a browser can use the entry's name in the path of a request. */
-export const hasPath = (entry) => !isDotSegment(entry.name);
-
 /**
  * Shows the name of an entry as a link. A name that is not UTF-8 is shown percent-encoded, without a link.
  * @param {Entry} entry
- * @param {(name: string) => string} linkTo
+ * @param {{type: string, bucket?: string}} parent
  * @returns {HTMLElement}
  */
-export const entryName = ({ name, encoded }, linkTo) => name == null
+export const entryName = ({ name, encoded }, { type, bucket }) => name == null
   ? h("span", { class: "name" }, encoded, h("small", {}, "percent-encoded (not UTF-8)"))
-  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, formatName(name));
+  : h("a", { class: "name", href: dataLink(type, bucket, name), dir: "auto" }, formatName(name));
 
 export class Listing {
   /** @type {?Entry[]} The current page, or null until it has been loaded. */
@@ -123,19 +120,18 @@ export class Listing {
     }));
   }
 
-  /** @returns {HTMLElement} The form that filters by prefix, and the button that reloads the page. */
+  /** @returns {HTMLElement} */
   toolbar() {
-    const onsubmit = (event) => {
-      event.preventDefault();
-      this.prefix = event.currentTarget.elements.prefix.value;
+    const filter = ({ prefix }) => {
+      this.prefix = prefix.value;
       this.load([""]);
     };
-    return h("form", { class: "toolbar", "data-key": this.path, onsubmit },
-      h("input", { name: "prefix", value: this.prefix, placeholder: "Prefix", "aria-label": `Show only ${this.kind} with this prefix`, autocomplete: "off", spellcheck: "false" }),
-      h("button", {}, "Filter"), h("button", { type: "button", onclick: () => this.load() }, "Refresh"));
+    return form({ class: "toolbar", "data-key": this.path }, filter,
+      inlineField("prefix", "Prefix", { value: this.prefix, "aria-label": `Show only ${this.kind} with this prefix` }),
+      h("button", {}, "Filter"), button("Refresh", () => this.load()));
   }
 
-  /** @returns {HTMLElement} Says what is missing from the page. */
+  /** @returns {HTMLElement} */
   errorsView() {
     return h("div", { class: "error missing", role: "alert", hidden: !this.errors.length }, this.errors.map((error) => h("p", {}, error)));
   }
@@ -150,7 +146,7 @@ export class Listing {
     const first = (this.#pages.length - 1) * PAGE_SIZE, rows = this.entries?.length;
     const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${formatCount(first + 1)} to ${formatCount(first + rows)}`;
     const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${formatName(this.prefix)}”.` : emptyText;
-    const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
+    const pageButton = (label, enabled, pages) => button(label, () => this.loading || this.load(pages), { disabled: !enabled });
     return [
       h("div", { class: "bar pager" },
         h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
@@ -174,7 +170,7 @@ export class KeyCount {
   /** @type {(label: string, format: (keys: number) => string) => unknown} Shows the result, or the button that requests it. */
   view(label, format) {
     if (this.#result != null) return typeof this.#result === "number" ? format(this.#result) : this.#result;
-    return [h("button", { type: "button", class: "quiet count", title: "Counting scans the whole bucket", onclick: () => this.#request() }, label),
+    return [button(label, () => this.#request(), { class: "quiet count", title: "Counting scans the whole bucket" }),
       this.#failure && h("small", { class: "error", role: "alert" }, this.#failure)];
   }
 

@@ -90,7 +90,7 @@ function mergeLists(lists, identify = String) {
   return [...merged.values()];
 }
 
-/** @type {<T>(pairs: [string, T][]) => [string, T[]][]} Collects the values of each name. */
+/** @type {<T>(pairs: [string, T][]) => [string, T[]][]} */
 const groupByName = (pairs) => [...Map.groupBy(pairs, ([name]) => name)].map(([name, group]) => [name, group.map(([, value]) => value)]);
 
 /** @type {(trees: Tree[], path: string) => Tree} */

@@ -2,12 +2,12 @@
 
 import { eventList, repairPanel } from "./activity.js";
 import { chartsPanel } from "./charts.js";
-import { h, memo, table } from "./dom.js";
+import { definitions, h, memo, section, swatch, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDuration, plural } from "./format.js";
 import { healthBanner, reasonLine, reasonOf } from "./health.js";
 import { hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
-import { colourClass, isUp, state } from "./state.js";
+import { isUp, state } from "./state.js";
 
 /**
  * @typedef {import("./members.js").Member} Member
@@ -36,14 +36,13 @@ export function nodeView(health) {
 
 /** @type {(member: Member, report: Report) => HTMLElement} The node's name, its state and its problems. */
 function heading(member, report) {
-  const members = sortedMembers(), names = members.map((m) => m.name);
   const findings = state.cluster.verdict.findings.filter((finding) => finding.member === member.name);
   return h("section", { class: "heading" },
     h("div", { class: "bar" },
       h("h1", {}, h("a", { href: "#/" }, "Nodes"), h("span", { class: "separator" }, " / "), member.name, stateBadge(stateOf(member))),
-      h("nav", { "aria-label": "Nodes" }, names.map((name) =>
-        h("a", { href: nodeLink(name), "aria-current": name === member.name && "page" }, h("i", { class: `swatch ${colourClass(name)}${isUp(name) ? "" : " unavailable"}` }), name)))),
-    findings.map((finding) => reasonLine(reasonOf(finding, names))),
+      h("nav", { "aria-label": "Nodes" }, sortedMembers().map(({ name }) =>
+        h("a", { href: nodeLink(name), "aria-current": name === member.name && "page" }, swatch(name, isUp(name)), name)))),
+    findings.map(reasonOf).map(reasonLine),
     report.seen ? !report.answers && h("p", {}, `The figures below are from the node's last report, ${formatDuration(state.now - report.seen)} ago.`)
       : h("p", {}, `${member.name} has not reported any figures to ${state.cluster.node}.`));
 }
@@ -52,7 +51,7 @@ function heading(member, report) {
 function keyFigures(member, report) {
   const up = isUp(member.name), incomingHints = hintsByOwner().get(member.name);
   const allReplicas = state.cluster.members.reduce((sum, other) => sum + other.partitions, 0);
-  const figure = (name, value, detail) => h("div", { "data-name": name }, h("dt", {}, name), h("dd", {}, h("b", {}, value), h("small", {}, detail || "")));
+  const figure = (name, value, detail) => h("div", {}, h("dt", {}, name), h("dd", {}, h("b", {}, value), h("small", {}, detail || "")));
   return h("dl", { class: "figures" },
     figure("Keys", formatCount(report.keys), report.tombstones != null && `including ${plural(report.tombstones, "tombstone")}`),
     figure("Disk used", formatBytes(report.data_bytes), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
@@ -68,13 +67,13 @@ function details(member, report) {
     ["Client address", `${member.scheme || "http"}://${member.http}`], ["Peer address", member.peer], ["Zone", member.zone || "none"], ["Weight", member.weight],
     ["Free-space reserve", formatBytes(report.disk_floor)], ["Version", versionOf(member.name)], ["UUID", member.uuid],
   ];
-  return h("section", {}, h("h2", {}, "Details"), h("dl", { class: "details" }, rows.map(([name, value]) => [h("dt", {}, name), h("dd", {}, value ?? "–")])));
+  return section(null, "Details", definitions(rows, "details"));
 }
 
 /** @type {(report: Report) => HTMLElement | false} The hints that the node stores, by owner. */
 function hintsTable(report) {
   const hints = (report.repair?.hints || []).filter((hint) => hint.count);
-  return hints.length > 0 && h("section", {}, h("h2", {}, "Hints stored on this node"),
+  return hints.length > 0 && section(null, "Hints stored on this node",
     table("hints", [{ name: "Owner" }, { name: "Hints", numeric: true }, { name: "Size", numeric: true }], hints.map((hint) => ({
       cells: [[h("a", { href: nodeLink(hint.owner) }, hint.owner), hint.error ? h("small", {}, `The last delivery failed: ${hint.error}`) : null], formatCount(hint.count), formatBytes(hint.bytes)],
     }))));

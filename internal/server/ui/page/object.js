@@ -1,9 +1,9 @@
 // The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
 
-import { decodeJSON, describeFailure, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest, storedEncoding } from "./api.js";
+import { decodeJSON, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest, storedEncoding } from "./api.js";
 import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchBucket, legacyCounter, readTyped } from "./datatypes.js";
-import { h, memo } from "./dom.js";
+import { button, errorText, h, memo, softText } from "./dom.js";
 import { chooseSibling, draftAfterRead, editorPanel } from "./editor.js";
 import { durationLabel } from "./props.js";
 import { fetchExplanation, holds, replicasPanel } from "./replicas.js";
@@ -50,7 +50,7 @@ export class OpenObject {
    *   typed?: ?import("./datatypes.js").TypedValue, before: OpenObject["explanation"]})}
    */
   read = null;
-  /** @type {import("./datatypes.js").DataType | undefined} The data type of that read. */
+  /** @type {import("./datatypes.js").DataType | undefined} */
   dataType;
   /** The TTL of the bucket, or "". */
   bucketTTL = "";
@@ -73,7 +73,7 @@ export class OpenObject {
   /** @param {import("./data.js").Place} place */
   constructor(place) {
     this.place = place;
-    this.path = keyPath(place.bucket, place.key, place.type);
+    this.path = keyPath(place);
   }
 
   /** @returns {boolean} Whether the user would lose a change or its outcome with this instance. */
@@ -134,7 +134,7 @@ export class OpenObject {
     return bucket;
   }
 
-  /** @returns {Promise<OpenObject["explanation"]>} Fetches the state of each replica. */
+  /** @returns {Promise<OpenObject["explanation"]>} */
   async inspectReplicas() {
     this.explainedAt = Date.now();
     this.explanation = await fetchExplanation(this.place, this.quorums);
@@ -189,7 +189,7 @@ function describeRead() {
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
 
-/** @type {(explanation: OpenObject["explanation"]) => string} Identifies the versions that the replicas have. */
+/** @type {(explanation: OpenObject["explanation"]) => string} */
 const versionsOf = (explanation) => explanation.live.filter((version) => !version.deleted).map((version) => version.vtag).sort().join();
 
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
@@ -208,13 +208,13 @@ function hasChanged() {
 /** @returns {HTMLElement} */
 export function objectView() {
   const { read, explanation, path, readError, dataType, updater } = object;
-  if (!read) return h("p", { class: "soft" }, "Loading…");
-  if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
+  if (!read) return softText("Loading…");
+  if (read.status === 403) return h("section", {}, errorText(errorMessage(read)), softText("Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) {
     object.inspectReplicas();
     object.readBucket();
   }
-  const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
+  const refresh = (style) => button("Refresh", () => object.load(), { class: style });
   // A value of another type can only be deleted.
   const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.code === "wrong_data_type" && h("section", {}, updater.deleteButton(), updater.outcomeView());
   const editor = dataType ? typedEditor() : isConclusive(read) && editorPanel(object);
@@ -222,13 +222,12 @@ export function objectView() {
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div", { class: "object", "data-key": path },
     h("section", {},
-      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
-      readError && isConclusive(read) && h("p", { class: "error", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
+      softText(`${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
+      readError && isConclusive(read) && errorText(`The values below are from an earlier read, because the latest read failed: ${readError}`),
       hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
         !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, state.nodes], () => causalityPanel(explanation, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, object.quorums, {
-        path, dataType, joinsSiblings, linearizable: isLinearizable(read), setQuorums, read: (query) => object.load(query) })));
+      explanation && replicasPanel(object, joinsSiblings, setQuorums)));
 }

@@ -43,7 +43,7 @@ export async function poll() {
   }
   // With delayed links a poll is slow, so an operation in the Lab may have returned a newer state in the meantime.
   // If /chaos has never responded, fault injection is unavailable.
-  if (cluster && state.chaos === chaosBefore) state.chaos = chaos || (state.chaos ? state.chaos : false);
+  if (cluster && state.chaos === chaosBefore) state.chaos = chaos || state.chaos || false;
   if (cluster && state.ring?.ring_version !== cluster.ring_version) state.ring = await getJSON("/cluster/ring");
   if (cluster) state.change = change;
   state.pollCount++;

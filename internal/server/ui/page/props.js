@@ -1,9 +1,9 @@
 // The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved as soon as the user confirms it.
 
-import { curlCommand, describeFailure, errorMessage, isMissing, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { curlCommand, describeFailure, errorMessage, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
-import { commandBox, h } from "./dom.js";
+import { button, commandBox, definitions, dropdown, errorText, h, section, softText, textField } from "./dom.js";
 import { escapeInvisible } from "./format.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
 
@@ -27,7 +27,6 @@ const PROPERTIES = {
   read_repair: ["Read repair, relative to the response", ["before", "after"]],
 };
 
-/** A data type fixes these properties, so the panel omits them. */
 const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context", "max_value_bytes"];
 
 /** In a consistent type, these properties are fixed or have no effect. */
@@ -85,8 +84,8 @@ async function loadProps(path) {
 }
 
 /** @type {(place: Scope, method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
-async function changeProps({ type, bucket }, method, props) {
-  const path = propsPath(type, bucket), request = props && { headers: { "Content-Type": "application/json" }, body: JSON.stringify(props) };
+async function changeProps(place, method, props) {
+  const path = propsPath(place), request = props && jsonRequest(props);
   Object.assign(panel, { busy: true, message: "", lastCommand: curlCommand(method, path, request) });
   scheduleRender();
   const response = await sendRequest(method, path, request);
@@ -136,7 +135,7 @@ const indexNames = (props) => escapeInvisible(Object.keys(props.indexes ?? {}).j
  */
 async function resetProps(place) {
   const view = location.hash;
-  const { bodies, error } = await readSettings(panel.path, propsPath(place.type, ""));
+  const { bodies, error } = await readSettings(panel.path, propsPath({ type: place.type, bucket: "" }));
   if (view !== location.hash) return;
   if (error) {
     Object.assign(panel, { message: error, ok: false });
@@ -150,7 +149,7 @@ async function resetProps(place) {
   const details = [
     ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
     !names.length && "The standard properties already have their default values.",
-    keepsN && `n_val stays ${props.n_val}, because it can change only while the bucket is empty. To change n_val, use the field “Replicas per key”.`,
+    keepsN && `n_val stays ${props.n_val}, because it can change only while the bucket is empty.`,
     h("label", { class: "check" }, removeAll, h("span", {}, `Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`,
       h("small", {}, `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
       h("small", {}, "Queries of a removed index fail, and a removed feed loses its log."))),
@@ -162,7 +161,7 @@ async function resetProps(place) {
   await changeProps(place, "PUT", { ...Object.fromEntries(values), ...(removeAll.checked && { indexes: null, changes: "default" }) });
 }
 
-/** @type {(place: Scope, name: string) => HTMLElement} The input or select that edits one property. */
+/** @type {(place: Scope, name: string) => HTMLElement} */
 function propertyControl(place, name) {
   const [label, choices] = PROPERTIES[name];
   const value = valueOf(panel.props, name);
@@ -176,34 +175,33 @@ function propertyControl(place, name) {
       input.value = valueOf(panel.props ?? {}, name) ?? input.value;
     };
     // A word such as "quorum" would be invisible in a number field.
-    const field = choices === "number" && typeof value === "number" ? { type: "number", min: 0, max: 64 } : { spellcheck: "false", autocomplete: "off" };
-    return h("input", { ...field, value, "data-key": name, "aria-label": label, onchange });
+    const field = choices === "number" && typeof value === "number" && { type: "number", min: 0, max: 64 };
+    return textField({ ...field, value, "data-key": name, "aria-label": label, onchange });
   }
   const numbers = Array.from({ length: panel.props.n_val }, (_, i) => i + 1);
   const offered = choices.includes("quorum") ? [...numbers, ...choices, ...zoneQuorums()] : choices;
   const options = offered.includes(value) ? offered : [...offered, value];
-  return h("select", { "data-key": name, "aria-label": label, onchange: (event) => save(options[event.currentTarget.selectedIndex]) },
-    options.map((choice) => h("option", { selected: choice === value }, choiceLabel(choice))));
+  return dropdown({ "data-key": name, "aria-label": label }, options, value, save, choiceLabel);
 }
 
-/** @type {(type: string, bucket: string) => HTMLElement} The panel for a bucket, or for its type if bucket is empty. */
-export function propsView(type, bucket) {
-  const path = propsPath(type, bucket);
+/** @type {(place: Scope) => HTMLElement} */
+export function propsView(place) {
+  const { type, bucket } = place, path = propsPath(place);
   if (path !== panel.path || (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL)) loadProps(path);
-  const heading = h("h2", {}, bucket ? "Bucket properties" : `Properties of the bucket type ${type}`), dataType = panel.props?.datatype;
+  const title = bucket ? "Bucket properties" : `Properties of the bucket type ${type}`, dataType = panel.props?.datatype;
   if (panel.notFound && BUILT_IN_TYPES.has(type)) {
-    return h("section", { class: "props" }, heading, h("p", { class: "soft" }, `The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
+    return section("props", title, softText(`The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
   }
-  /** @type {(label: string, name: string, content: unknown) => HTMLElement[]} */
-  const row = (label, name, content) => [h("dt", {}, label, h("small", {}, name)), h("dd", {}, content)];
-  return h("section", { class: "props" }, heading,
-    h("p", { class: "soft" }, dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
-    panel.props && h("dl", { class: "settings" },
-      Object.keys(PROPERTIES).filter(isEditable).map((name) => row(PROPERTIES[name][0], name, propertyControl({ type, bucket }, name))),
+  /** @type {(label: string, name: string, content: unknown) => unknown[]} */
+  const row = (label, name, content) => [[label, h("small", {}, name)], content];
+  return section("props", title,
+    softText(dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
+    panel.props && definitions([
+      ...Object.keys(PROPERTIES).filter(isEditable).map((name) => row(PROPERTIES[name][0], name, propertyControl(place, name))),
       row("Secondary indexes", "indexes", indexNames(panel.props)),
-      row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")),
+      row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")], "settings"),
     panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
-    !!panel.loadError && h("p", { class: "error" }, panel.loadError),
-    panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => resetProps({ type, bucket }) }, "Reset to defaults…")),
+    errorText(panel.loadError),
+    panel.props && bucket && h("div", { class: "actions" }, button("Reset to defaults…", () => resetProps(place), { disabled: panel.busy })),
     commandBox(panel.lastCommand || curlCommand("GET", path)));
 }

@@ -1,10 +1,10 @@
 // Shows the replicas of a key and their versions, and predicts the outcome of a read or write.
 
-import { curlCommand, getJSON } from "./api.js";
-import { commandBox, h, memo } from "./dom.js";
+import { curlCommand, getJSON, isLinearizable } from "./api.js";
+import { button, checkbox, commandBox, h, memo, section, softText } from "./dom.js";
 import { formatList, plural } from "./format.js";
 import { preferenceListMarkers, ringDiagram } from "./ring-diagram.js";
-import { colourClass, isUp, state } from "./state.js";
+import { isUp, state } from "./state.js";
 
 /**
  * @typedef {{run: string, epoch: number, counter: number}} Dot A dot, or an entry of a vector clock. "run" identifies a node's process.
@@ -33,7 +33,7 @@ import { colourClass, isUp, state } from "./state.js";
  * @property {Map<string, Dot>} clock
  * @property {Version[]} live
  *
- * @typedef {{level: string, title: string, text: string, contacted: string[], fallbacks: string[]}} Prediction
+ * @typedef {{level: string, title: string, text: string}} Prediction
  * @typedef {{mode: "read" | "write", r: number, w: number, strict: boolean}} Quorums The request whose outcome is predicted.
  */
 
@@ -81,19 +81,7 @@ export function mergeReplicas({ owners }) {
  */
 export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => node.runs?.includes(dot.run))?.name ?? null;
 
-/**
- * Describes the outcome that the node predicts for a request.
- * @param {Explanation} explanation
- * @param {"read" | "write"} mode
- * @param {boolean} [joinsSiblings] Whether a read joins the siblings into one value, as it does for a data type.
- * @returns {Prediction}
- */
-export function predictOutcome(explanation, mode, joinsSiblings) {
-  const { asked: contacted, stand_ins: fallbacks } = explanation[mode];
-  return { contacted, fallbacks, ...(mode === "write" ? predictWrite : predictRead)(explanation, joinsSiblings) };
-}
-
-/** @type {(explanation: Explanation) => {level: string, title: string, text: string}} */
+/** @type {(explanation: Explanation) => Prediction} */
 function predictWrite({ write: { ok, asked, stand_ins: fallbacks, got, want }, owners }) {
   const unavailable = owners.map((owner) => owner.name).filter((name) => !asked.includes(name)).slice(0, fallbacks.length);
   const stored = [
@@ -107,7 +95,7 @@ function predictWrite({ write: { ok, asked, stand_ins: fallbacks, got, want }, o
   };
 }
 
-/** @type {(explanation: Explanation, joinsSiblings?: boolean) => {level: string, title: string, text: string}} */
+/** @type {(explanation: Explanation, joinsSiblings: boolean) => Prediction} A read can join siblings into one value, as for a data type. */
 function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owners, live }, joinsSiblings) {
   const shortfall = `it needs ${plural(want, "replica")}, and ${got} of the owners would respond`;
   if (!ok && perhaps) return { level: "warn", title: `The read might fail: ${shortfall}.`, text: "The read succeeds only if a fallback node has a hint for this key. Otherwise it returns 503." };
@@ -127,10 +115,10 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
 /**
  * Draws the preference list of a key inside the ring.
  * @param {Explanation} explanation
- * @param {Prediction} prediction
+ * @param {DryRun} request
  * @returns {SVGElement}
  */
-export function replicaDiagram({ owners, preference, live, partition }, { contacted, fallbacks }) {
+export function replicaDiagram({ owners, preference, live, partition }, { asked: contacted, stand_ins: fallbacks }) {
   const contentsOf = (owner) => owner.error || !isUp(owner.name) ? "" : owner.missing ? "empty"
     : live.filter((version) => holds(owner, version)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
   const nodes = preference.slice(0, Math.max(owners.length, 7)).map((name, i) => {
@@ -140,42 +128,36 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
     return { name, role, contents, title: `${name} ${description}` };
   });
   return ringDiagram({
-    ring: state.ring, isUp, colourClass, selected: partition, faded: true, label: `Partition ${partition}: ${nodes.map((node) => node.title).join(", ")}`,
-    centre: preferenceListMarkers(partition, state.ring.owners.length, nodes, colourClass),
+    selected: partition, faded: true, label: `Partition ${partition}: ${nodes.map((node) => node.title).join(", ")}`,
+    centre: preferenceListMarkers(partition, nodes),
   });
 }
 
 /**
  * Shows the replicas of a key, and lets the user try other quorums.
- * @param {Explanation} explanation
- * @param {Quorums} quorums
- * @param {object} object
- * @param {string} object.path
- * @param {import("./datatypes.js").DataType} [object.dataType]
- * @param {boolean} [object.joinsSiblings] Whether a read returns the siblings as one value.
- * @param {boolean} [object.linearizable] Whether the key is in a consistent type, where quorums have no effect.
- * @param {(change: Partial<Quorums>) => void} object.setQuorums
- * @param {(query: string) => void} object.read
+ * @param {import("./object.js").OpenObject} object
+ * @param {boolean} joinsSiblings
+ * @param {(change: Partial<Quorums>) => void} setQuorums
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, joinsSiblings, linearizable, setQuorums, read }) {
-  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, joinsSiblings);
+export function replicasPanel(object, joinsSiblings, setQuorums) {
+  const { explanation, path, dataType, quorums: { mode, r, w, strict } } = object, { n, partition, owners } = explanation;
+  const prediction = mode === "write" ? predictWrite(explanation) : predictRead(explanation, joinsSiblings);
   const query = `?r=${r}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
-  const placement = [h("h2", {}, "Replicas"),
-    h("p", { class: "soft" }, `The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
-    state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction))];
-  if (linearizable) return h("section", { class: "replicas" }, ...placement, h("p", { class: "soft" }, "Every read and write of this key needs a majority of its owners."));
-  return h("section", { class: "replicas" }, ...placement,
+  const placement = [
+    softText(`The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
+    state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, explanation[mode]))];
+  if (isLinearizable(object.read)) return section("replicas", "Replicas", placement, softText("Every read and write of this key needs a majority of its owners."));
+  return section("replicas", "Replicas", placement,
     h("div", { class: "tabs", role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
-      h("button", { type: "button", "aria-pressed": String(mode === kind), onclick: () => setQuorums({ mode: kind }) }, `Predict a ${kind}`))),
+      button(`Predict a ${kind}`, () => setQuorums({ mode: kind }), { "aria-pressed": String(mode === kind) }))),
     h("div", { class: `prediction ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),
     slider("r", r, "read"), slider("w", w, "write"),
-    h("label", { class: "check" }, h("input", { type: "checkbox", checked: strict, onchange: (event) => setQuorums({ strict: event.currentTarget.checked }) }),
-      h("span", {}, "Strict quorum (fallback nodes do not count)")),
-    h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
+    checkbox("Strict quorum (fallback nodes do not count)", strict, (checked) => setQuorums({ strict: checked })),
+    softText(r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
-    mode === "read" && [h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
+    mode === "read" && [h("div", { class: "actions" }, button(`Read with R = ${r}`, () => object.load(query))),
       commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))]);
 }

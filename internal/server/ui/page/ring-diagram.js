@@ -1,6 +1,7 @@
 // Draws the ring as SVG. Each partition is a sector, which has one band for each replica. The first owner is the outermost band.
 
 import { memo, svg } from "./dom.js";
+import { colourClass, isUp, state } from "./state.js";
 
 /** @typedef {{ring_version: number, n: number, members: string[], owners: number[][]}} Ring Each partition's owners are indices into members. */
 
@@ -16,7 +17,7 @@ let lastHovered = null;
 const outlineCache = new WeakMap();
 
 /** @type {(radius: number, angle: number) => string} Returns "x y". Angles are in radians, clockwise from the top. */
-const polarPoint = (radius, angle) => `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
+export const polarPoint = (radius, angle) => `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
 
 /** @type {(inner: number, outer: number, start: number, end: number) => string} The SVG path between two radii and two angles. */
 function sectorPath(inner, outer, start, end) {
@@ -45,9 +46,6 @@ function memberOutlines(ring) {
 
 /**
  * @param {object} options
- * @param {Ring} options.ring
- * @param {(name: string) => boolean} options.isUp
- * @param {(name: string) => string} options.colourClass
  * @param {?string} [options.highlighted] All other members are dimmed.
  * @param {?number} options.selected The partition to outline.
  * @param {number[]} [options.marked] The partitions to mark on the rim.
@@ -57,8 +55,8 @@ function memberOutlines(ring) {
  * @param {boolean} [options.faded] Whether the ring is only a background for the centre.
  * @returns {SVGElement}
  */
-export function ringDiagram({ ring, isUp, colourClass, highlighted, selected, marked, centre, label, onHover, faded }) {
-  const partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions;
+export function ringDiagram({ highlighted, selected, marked, centre, label, onHover, faded }) {
+  const { ring } = state, partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions;
   const partitionAt = (event) => {
     const box = event.currentTarget.getBoundingClientRect();
     const x = (event.clientX - box.left) / box.width - .5, y = (event.clientY - box.top) / box.height - .5, r = Math.hypot(x, y);
@@ -92,7 +90,7 @@ export function ringDiagram({ ring, isUp, colourClass, highlighted, selected, ma
 /** @type {(name: string) => string} Shortens a name to fit a circle. The names of nodes usually differ at the end. */
 export const shortName = (name) => name.length > 5 ? `…${name.slice(-4)}` : name;
 
-/** @type {(lines: [text: string, style: string][]) => SVGElement[]} Lays out lines of text in the centre of the ring. */
+/** @type {(lines: [text: string, style: string][]) => SVGElement[]} */
 export function centreText(lines) {
   const height = { big: 46, head: 26, small: 19, alarm: 21 };
   const total = lines.reduce((sum, [, style]) => sum + height[style], 0);
@@ -106,25 +104,20 @@ export function centreText(lines) {
 /**
  * Draws a circle for each node in a key's preference list, with a line to the key's partition.
  * @param {number} partition
- * @param {number} partitions The number of partitions in the ring.
  * @param {{name: string, title: string, contents: string, role: string}[]} nodes contents labels the versions that the node stores.
  *   role is "contacted", "fallback", "unavailable", "idle" (an owner that is not contacted) or "other".
- * @param {(name: string) => string} colourClass
  * @returns {unknown[]}
  */
-export function preferenceListMarkers(partition, partitions, nodes, colourClass) {
-  const start = (partition + .5) * 2 * Math.PI / partitions, radius = INNER_RADIUS - 42;
+export function preferenceListMarkers(partition, nodes) {
+  const start = (partition + .5) * 2 * Math.PI / state.ring.owners.length, radius = INNER_RADIUS - 42;
   const angles = nodes.map((_, i) => start + (i + .5) * 2 * Math.PI / nodes.length);
   const from = polarPoint(INNER_RADIUS + 4, start);
   return [
     nodes.map((node, i) => node.role !== "other" && svg("path", { class: `link ${node.role} ${colourClass(node.name)}`, d: `M${from}Q${polarPoint(radius * .62, start)} ${polarPoint(radius, angles[i])}` })),
-    nodes.map((node, i) => {
-      const [px, py] = polarPoint(radius, angles[i]).split(" ");
-      return svg("g", { class: `node-circle ${node.role} ${colourClass(node.name)}`, transform: `translate(${px} ${py})` },
-        svg("circle", { r: 25 }),
-        svg("text", { "text-anchor": "middle", y: node.contents ? -1 : 5 }, shortName(node.name)),
-        node.contents && svg("text", { "text-anchor": "middle", y: 14, class: "tag" }, node.contents),
-        svg("title", {}, node.title));
-    }),
+    nodes.map((node, i) => svg("g", { class: `node-circle ${node.role} ${colourClass(node.name)}`, transform: `translate(${polarPoint(radius, angles[i])})` },
+      svg("circle", { r: 25 }),
+      svg("text", { "text-anchor": "middle", y: node.contents ? -1 : 5 }, shortName(node.name)),
+      node.contents && svg("text", { "text-anchor": "middle", y: 14, class: "tag" }, node.contents),
+      svg("title", {}, node.title))),
   ];
 }

@@ -1,10 +1,10 @@
 // The ring with a marker for each node, and the number of partitions by available replicas.
 
-import { h, memo, svg } from "./dom.js";
-import { formatList, plural } from "./format.js";
+import { button, h, memo, section, softText, svg } from "./dom.js";
+import { formatSubject, plural } from "./format.js";
 import { partitionsByReplicasUp, quorumScopes } from "./health.js";
 import { sortedMembers, stateOf } from "./members.js";
-import { INNER_RADIUS, centreText, ringDiagram, shortName } from "./ring-diagram.js";
+import { INNER_RADIUS, centreText, polarPoint, ringDiagram, shortName } from "./ring-diagram.js";
 import { colourClass, isUp, setState, state } from "./state.js";
 
 /** The number of markers that fit inside the ring. A larger cluster shows only the nodes that need attention. */
@@ -19,17 +19,14 @@ const MAX_LINE = 20;
  */
 export function ringPanel(highlighted) {
   const { ring, hoveredPartition, markedLevel } = state;
-  if (!ring) return h("section", { class: "ring" }, h("h2", {}, "Ring"), h("p", { class: "soft" }, "The ring could not be loaded from /cluster/ring."));
-  const levels = partitionsByReplicasUp(ring, isUp);
-  const scopes = quorumScopes(ring, state.cluster);
+  if (!ring) return section("ring", "Ring", softText("The ring could not be loaded from /cluster/ring."));
+  const levels = partitionsByReplicasUp(ring);
+  const scopes = quorumScopes();
   const hasQuorum = (partition) => scopes.every(({ owners, n }) => owners[partition].filter((m) => isUp(ring.members[m])).length > n / 2);
-  const levelButton = (partitions, replicasUp) => h("button", {
-    type: "button", class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring",
-    "aria-pressed": String(markedLevel === replicasUp), onclick: () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }),
-  }, h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`);
+  const levelButton = (partitions, replicasUp) => button([h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`], () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }), { class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring", "aria-pressed": String(markedLevel === replicasUp) });
   return h("section", { class: "ring" },
     ringDiagram({
-      ring, isUp, colourClass, highlighted, selected: hoveredPartition, marked: levels[markedLevel],
+      highlighted, selected: hoveredPartition, marked: levels[markedLevel],
       label: "The ring: partitions and their owners", onHover: (partition) => setState({ hoveredPartition: partition }),
       centre: [memo([state.pollCount, highlighted], () => nodeMarkers(highlighted)), centreText(centreLines(highlighted))],
     }),
@@ -39,7 +36,7 @@ export function ringPanel(highlighted) {
 
 /**
  * @param {?string} highlighted
- * @returns {[text: string, style: string][]} The lines in the centre of the ring.
+ * @returns {[text: string, style: string][]}
  */
 function centreLines(highlighted) {
   const { ring, hoveredPartition, cluster: { members } } = state;
@@ -53,7 +50,7 @@ function centreLines(highlighted) {
   const lines = [[`${members.length - unavailable.length}/${members.length}`, "big"], ["nodes up", "small"]];
   if (!unavailable.length) return lines;
   const labels = new Set(unavailable.map((m) => stateOf(m).label)), label = labels.size === 1 ? [...labels][0] : "unavailable";
-  const named = `${formatList(unavailable.map((m) => m.name))} ${unavailable.length > 1 ? "are" : "is"} ${label}`;
+  const named = `${formatSubject(unavailable.map((m) => m.name))} ${label}`;
   return [...lines, [named.length <= MAX_LINE ? named : `${unavailable.length} ${label}`, "alarm"]];
 }
 
@@ -68,7 +65,7 @@ function nodeMarkers(highlighted) {
   const shown = all.length <= MAX_MARKERS ? all : all.filter((node) => node.level !== "good").slice(0, MAX_MARKERS);
   return svg("g", {}, shown.map(({ name, label, level }, i) => {
     const angle = i * 2 * Math.PI / shown.length, radius = INNER_RADIUS - 32;
-    const position = `translate(${(radius * Math.sin(angle)).toFixed(1)} ${(-radius * Math.cos(angle)).toFixed(1)})`;
+    const position = `translate(${polarPoint(radius, angle)})`;
     return svg("g", { class: `marker ${level} ${colourClass(name)}${name === highlighted ? " picked" : ""}`, transform: position },
       svg("title", {}, `${name} is ${label}`),
       svg("circle", { r: 22 }),

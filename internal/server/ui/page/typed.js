@@ -1,8 +1,7 @@
 // Displays a counter, set, map or sketch, with the controls that update each part of it.
 
-import { dataLink } from "./api.js";
 import { TYPE_LABELS } from "./datatypes.js";
-import { h } from "./dom.js";
+import { button, dropdown, form, h, inlineField } from "./dom.js";
 import { formatCount, formatDate, formatName, plural } from "./format.js";
 import { scheduleRender } from "./state.js";
 
@@ -15,7 +14,6 @@ import { scheduleRender } from "./state.js";
  * @property {{rows: number}} budget How many more rows the whole value may have before its sets and maps start collapsed.
  */
 
-/** The number of elements or fields on one page of a set or map. */
 const PAGE_SIZE = 25;
 const MAX_EXPANDED_ROWS = 100;
 const MAX_SHOWN_CHARACTERS = 500;
@@ -23,9 +21,6 @@ const MAX_SHOWN_CHARACTERS = 500;
 const FIELD_KINDS = ["register", "counter", "flag", "set", "map"];
 
 const json = JSON.stringify;
-
-/** @type {(scope: Scope, name: string) => string} Identifies a control of one part of the value. */
-const controlID = ({ fields }, name) => json([...fields, name]);
 
 /** @type {(field: string) => [string, string]} Splits "visits_counter" into its name and kind. */
 const splitField = (field) => [field.slice(0, field.lastIndexOf("_")), field.slice(field.lastIndexOf("_") + 1)];
@@ -41,7 +36,7 @@ const labelIn = ({ fields }, label) => fields.length ? `${label} (${shorten(fiel
 
 /** @type {(scope: Scope, name: string, initial: any) => [any, (value: any) => void]} The state of a control, and its setter. */
 function control(scope, name, initial) {
-  const { controls } = scope.updater, id = controlID(scope, name);
+  const { controls } = scope.updater, id = json([...scope.fields, name]);
   return [controls.get(id) ?? initial, (value) => { controls.set(id, value); scheduleRender(); }];
 }
 
@@ -61,16 +56,15 @@ function updateQuestion({ updater, fields }, operation) {
   return { title: `Update ${part}?`, details, label: "Update" };
 }
 
-/** @type {(scope: Scope, noun: "element" | "field", name: string) => HTMLElement} The button that removes an entry of a set or map. */
+/** @type {(scope: Scope, noun: "element" | "field", name: string) => HTMLElement} */
 function removeButton(scope, noun, name) {
   const operation = json({ remove: noun === "field" ? [name] : name });
   const onclick = () => scope.updater.send(requestFor(scope, operation, true),
     { title: `Remove this ${noun}?`, details: [userText(name)], label: `Remove ${noun}`, destructive: true });
-  return h("button", { type: "button", class: "quiet", "aria-label": `Remove the ${noun} ${shorten(name)}`, onclick }, "Remove…");
+  return button("Remove…", onclick, { class: "quiet", "aria-label": `Remove the ${noun} ${shorten(name)}` });
 }
 
 /**
- * Builds a form that sends an operation.
  * @param {Scope} scope
  * @param {(inputs: HTMLFormControlsCollection, button?: string) => string | false | Promise<string | false>} operationOf Returns false if the inputs are invalid.
  * @param {string[]} cleared The inputs to empty when the operation has been applied.
@@ -78,19 +72,17 @@ function removeButton(scope, noun, name) {
  * @returns {HTMLElement}
  */
 function operationForm(scope, operationOf, cleared, ...children) {
-  const { updater } = scope;
-  const onsubmit = async (event) => {
-    event.preventDefault();
-    const operation = await operationOf(event.currentTarget.elements, event.submitter?.value);
-    if (operation) updater.send(requestFor(scope, operation), updateQuestion(scope, operation), clearing(scope, cleared));
-  };
-  return h("form", { class: "operation", onsubmit }, children);
+  async function submit(inputs, event) {
+    const operation = await operationOf(inputs, event.submitter?.value);
+    if (operation) scope.updater.send(requestFor(scope, operation), updateQuestion(scope, operation), clearing(scope, cleared));
+  }
+  return form({ class: "operation" }, submit, children);
 }
 
 /** @type {(scope: Scope, name: string, label: string, attributes?: object, initial?: string) => HTMLElement} An input that keeps its text. */
 function textInput(scope, name, label, attributes, initial = "") {
   const [value, set] = control(scope, name, initial);
-  return h("input", { name, value, placeholder: label, "aria-label": labelIn(scope, label), autocomplete: "off", spellcheck: "false", oninput: (event) => set(event.currentTarget.value), ...attributes });
+  return inlineField(name, label, { value, "aria-label": labelIn(scope, label), oninput: (event) => set(event.currentTarget.value), ...attributes });
 }
 
 /** @type {(scope: Scope, names: string[]) => () => void} Returns a function that empties inputs, unless the user has typed more since. */
@@ -128,7 +120,7 @@ const registerView = (scope, text) => [userText(text),
 function flagView(scope, enabled) {
   const operation = json(enabled ? "disable" : "enable");
   const onclick = () => scope.updater.send(requestFor(scope, operation, enabled), updateQuestion(scope, operation));
-  return [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" }, h("button", { type: "button", onclick }, enabled ? "Disable" : "Enable"))];
+  return [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" }, button(enabled ? "Disable" : "Enable", onclick))];
 }
 
 /**
@@ -145,7 +137,7 @@ function pagedList(scope, names, noun, rowOf) {
   const last = Math.max(0, Math.ceil(matches.length / PAGE_SIZE) - 1), page = Math.min(wanted, last), first = page * PAGE_SIZE;
   const rows = matches.slice(first, first + PAGE_SIZE);
   scope.budget.rows -= rows.length;
-  const pageButton = (label, target) => h("button", { type: "button", disabled: target < 0 || target > last, onclick: () => setPage(target) }, label);
+  const pageButton = (label, target) => button(label, () => setPage(target), { disabled: target < 0 || target > last });
   return [
     (names.length > PAGE_SIZE || !!filter) && h("div", { class: "operation paging" },
       textInput(scope, "filter", `Find ${noun}`, { oninput(event) { setFilter(event.currentTarget.value); setPage(0); } }),
@@ -170,7 +162,7 @@ function fieldRow(map, field, item) {
   const [expanded, setExpanded] = control(scope, "expanded", !size || map.budget.rows > 0);
   return h("li", { "data-key": field, class: size ? "nested" : "scalar" },
     h("div", { class: "field-name" }, userText(name), h("small", {}, kind),
-      !!size && h("button", { type: "button", class: "quiet", "aria-expanded": String(expanded), onclick: () => setExpanded(!expanded) }, size)),
+      !!size && button(size, () => setExpanded(!expanded), { class: "quiet", "aria-expanded": String(expanded) })),
     expanded && h("div", { class: "item" }, VIEWS[kind](scope, item)),
     h("div", { class: "actions" }, removeButton(map, "field", field)));
 }
@@ -202,8 +194,7 @@ function addFieldForm(scope) {
   }
   return operationForm(scope, operationOf, ["field", "first"],
     textInput(scope, "field", "New field", { required: true }),
-    h("select", { name: "kind", "aria-label": labelIn(scope, "Kind of the new field"), oninput: (event) => setKind(event.currentTarget.value) },
-      FIELD_KINDS.map((choice) => h("option", { selected: choice === kind }, choice))),
+    dropdown({ name: "kind", "aria-label": labelIn(scope, "Kind of the new field") }, FIELD_KINDS, kind, setKind),
     !!label && textInput(scope, "first", label, kind === "counter" && INTEGER), h("button", {}, "Add field"));
 }
 
@@ -227,6 +218,5 @@ export function typedPanel({ dataType: { name, legacy }, read: { typed: { value,
       !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
     h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
-    legacy && h("p", { class: "soft" }, "Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());
 }

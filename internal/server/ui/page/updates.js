@@ -2,8 +2,8 @@
 
 import { curlCommand, describeFailure, describeReceipt, isMissing, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { commandBox, h } from "./dom.js";
-import { DELETE_QUESTION, checkbox, quorumFields, withQuorums } from "./editor.js";
+import { button, checkbox, commandBox, h, section, softText, textField } from "./dom.js";
+import { DELETE_QUESTION, contextHeader, quorumFields, withQuorums } from "./editor.js";
 import { forecastUpdate, forecastView } from "./expiry.js";
 import { scheduleRender } from "./state.js";
 
@@ -16,7 +16,7 @@ import { scheduleRender } from "./state.js";
 /** @returns {string} A page that is served without TLS cannot use crypto.randomUUID. */
 const newRequestID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 
-/** @type {(update: Update) => Request} The next attempt of an update. */
+/** @type {(update: Update) => Request} */
 const nextAttempt = ({ request, id, attempts }) =>
   ({ ...request, headers: { ...request.headers, "X-Cartwheel-Request-Id": id, "X-Cartwheel-Attempt": String(attempts + 1) } });
 
@@ -65,12 +65,6 @@ export class Updater {
     };
   }
 
-  /** @returns {Request} */
-  deleteRequest() {
-    const context = this.object.read.typed?.context;
-    return { method: "DELETE", url: withQuorums(this.object.path), headers: context ? { "X-Cartwheel-Context": context } : {} };
-  }
-
   /**
    * Asks for a confirmation and sends a new update, unless the previous one is unfinished.
    * @param {Request} request
@@ -114,28 +108,29 @@ export class Updater {
     const { outcome, isSending } = this.object;
     const abandon = () => { this.#unfinished = null; this.object.outcome = null; this.object.load(); };
     return h("div", { class: "outcome", role: "status" },
-      isSending ? h("p", { class: "soft" }, "Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
+      isSending ? softText("Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
       this.isBlocked && [h("p", {}, "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
-        h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => this.#attempt() }, "Retry"), h("button", { type: "button", onclick: abandon }, "Do not retry"))]);
+        h("div", { class: "actions" }, button("Retry", () => this.#attempt(), { class: "main" }), button("Do not retry", abandon))]);
   }
 
-  /** @returns {HTMLElement} The button that deletes the key. */
+  /** @returns {HTMLElement} */
   deleteButton() {
-    return h("div", { class: "actions" }, h("button", { type: "button", onclick: () => this.send(this.deleteRequest(), DELETE_QUESTION) }, "Delete…"));
+    const request = () => ({ method: "DELETE", url: withQuorums(this.object.path), headers: contextHeader(this.object) });
+    return h("div", { class: "actions" }, button("Delete…", () => this.send(request(), DELETE_QUESTION)));
   }
 
   /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the command for the read or the retry. */
   optionsPanel() {
-    const { read: { typed, receipt }, dataType, explanation } = this.object;
+    const { read: { typed }, dataType } = this.object;
     const { method, url, ...request } = this.isBlocked ? nextAttempt(this.#unfinished) : { method: "GET", url: dataType.path };
     const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
-    return h("section", { class: "update-options" }, h("h2", {}, "Update options"),
+    return section("update-options", "Update options",
       h("fieldset", { disabled: this.isBlocked },
         h("div", { class: "options" },
-          h("label", {}, "Time to live (TTL)", h("input", { name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", spellcheck: "false", autocomplete: "off", oninput })),
-          quorumFields(explanation?.n || receipt?.n || 3)),
+          h("label", {}, "Time to live (TTL)", textField({ name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", oninput })),
+          quorumFields(this.object)),
         forecastView(this.forecast),
-        this.canKeepExpiry && checkbox(this.keepExpiry, (checked) => { this.keepExpiry = checked; }, "Keep the current expiry time"),
+        this.canKeepExpiry && checkbox("Keep the current expiry time", this.keepExpiry, (checked) => { this.keepExpiry = checked; }),
         typed.value != null && this.deleteButton()),
       commandBox(curlCommand(method, url, request)));
   }

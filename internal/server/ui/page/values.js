@@ -3,7 +3,7 @@
 import { urlVia } from "./api.js";
 import { session } from "./auth.js";
 import { decodeHeader, decodeText } from "./content.js";
-import { h, memo } from "./dom.js";
+import { button, definitions, h, memo } from "./dom.js";
 import { formatBytes, formatDate } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
 import { colourClass } from "./state.js";
@@ -128,8 +128,8 @@ function valueCard(value, siblings, { letter, coordinator, time, path, choose })
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
     isEncoded(value) && h("small", {}, `The value is labelled ${value.encoding}${siblings.length ? "" : ", but the browser cannot decode it"}. These are its stored bytes.`),
     truncated && h("small", {}, "Only the start of the value is shown."),
-    !!value.expires && h("dl", {}, h("dt", {}, "Expires"), h("dd", { title: value.expires }, formatDate(value.expires))),
-    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-cartwheel-(meta|index)-/, "")), h("dd", {}, decodeHeader(content))])),
-    h("div", { class: "actions" }, siblings.length > 0 && h("button", { type: "button", onclick: () => choose(value, label) }, `Use ${label}`),
-      h("button", { type: "button", "aria-label": `Download ${label}`, onclick: () => download(value, path) }, "Download")));
+    !!value.expires && definitions([["Expires", h("time", { title: value.expires }, formatDate(value.expires))]]),
+    value.meta.length > 0 && definitions(value.meta.map(([name, content]) => [name.replace(/^x-cartwheel-(meta|index)-/, ""), decodeHeader(content)])),
+    h("div", { class: "actions" }, siblings.length > 0 && button(`Use ${label}`, () => choose(value, label)),
+      button("Download", () => download(value, path), { "aria-label": `Download ${label}` })));
 }
