@@ -121,7 +121,7 @@ func (c *linearizableCluster) increment(ctx context.Context, clientIndex int, n 
 		if err != nil {
 			return err
 		}
-		if _, lastErr = putText(ctx, node, casCounterKey, string(text), client.Conditions{IfVersion: version}); lastErr == nil {
+		if _, lastErr = putText(ctx, node, casCounterKey, string(text), client.Conditions{IfVersion: &version}); lastErr == nil {
 			return nil
 		}
 		writeErrs = append(writeErrs, lastErr)
