@@ -1,59 +1,15 @@
 // Tests the responses that a healthy cluster does not give, with a server that follows a script.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import http, { createServer } from "node:http";
-import { text } from "node:stream/consumers";
-import { mock, test } from "node:test";
+import http from "node:http";
+import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import * as browser from "../src/browser.js";
 import { Exchange } from "../src/exchange.js";
 import * as node from "../src/node.js";
-import { collect, simulateClock } from "./helpers.js";
-
-mock.method(Math, "random", () => -1); // Every backoff is then zero, so a retry does not wait for the clock.
-
-const respond = (status, body, headers) => (response) => response.writeHead(status, { "X-Cartwheel-Receipt": "n=3", ...headers }).end(body);
-const lines = (...objects) => respond(200, objects.map((object) => `${JSON.stringify(object)}\n`).join(""));
-const drop = (response) => response.destroy();
-const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
-const withCode = (code) => ({ "X-Cartwheel-Error-Code": code });
-const missing = respond(404, '{"code":"not_found","error":"not found"}', { "X-Cartwheel-Context": "none" });
-const plainText = (body, headers) => respond(200, body, { "Content-Type": "text/plain", ...headers });
-const notReady = respond(503, "this node is not ready", withCode("not_ready"));
-const found = respond(200, '{"context":"seen"}', { "X-Cartwheel-Context": "seen" });
-const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-applied" });
-const conditionFailed = respond(412, "precondition failed", { "X-Cartwheel-Outcome": "not-applied" });
-const loginPage = (response) => response.end("{}");
-
-/**
- * Starts a server that takes one step of the script for each request. Its endpoints differ in their path. The client's clock
- * stands still unless the test moves it, so a slow machine causes no timeout, probe or speculative retry.
- */
-async function setUp(t, script, { createClient = node.createClient, ...options } = {}) {
-  const clock = { now: 1 };
-  const advance = simulateClock(t, clock);
-  const requests = [];
-  const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, async (request, response) => {
-    const body = await text(request);
-    const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
-    const step = script[requests.length] ?? drop;
-    const params = Object.fromEntries(searchParams);
-    requests.push({ method: request.method, endpoint: pathname[1], path: pathname.slice(2), params, body, ...request.headers });
-    step(response, requests);
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const endpoints = ["a", "b", "c"].map((name) => `http://127.0.0.1:${server.address().port}/${name}`);
-  const warnings = [];
-  const db = createClient({ endpoints, retries: 1, timeout: 60_000, onWarning: (message) => warnings.push(message), ...options });
-  t.after(() => {
-    db.close();
-    server.close();
-    server.closeAllConnections();
-  });
-  return { db, bucket: db.bucket("b"), server, clock, advance, warnings, sent: (field) => requests.map((request) => request[field]) };
-}
+import { collect } from "./helpers.js";
+import { conditionFailed, drop, found, lines, loginPage, missing, notApplied, notReady, plainText, respond, setUp, stored, withCode } from "./script.js";
 
 for (const [title, script, name, attempts] of [
   ["nodes that are not ready", [notReady, notReady], "UnavailableError", ["1", "1"]],
@@ -421,40 +377,6 @@ test("a blocked feed moves to another endpoint", async (t) => {
   await feed.next();
   clock.now = 60_000;
   assert.equal((await feed.next()).value.position, "elsewhere");
-});
-
-test("a lock recognizes its own write after lost responses", async (t) => {
-  const ownValue = (response, requests) => plainText(requests[0].body, { "X-Cartwheel-Version": "7" })(response);
-  t.mock.getter(crypto, "subtle", () => undefined); // As on a page that is not a secure context, there is no reservation.
-  const { db } = await setUp(t, [drop, drop, conditionFailed, ownValue]);
-  const lease = await db.acquire("b", "k", { wait: 0, ttl: 600_000 });
-  assert.equal(lease.token, 7n);
-});
-
-test("a lock is left to an older waiter", async (t) => {
-  const { db, sent } = await setUp(t, [plainText("2001-01-01T00:00:00.000000Z owner")]);
-  await assert.rejects(db.acquire("b", "k", { wait: 0 }), { name: "LockedError" });
-  assert.deepEqual(sent("method"), ["GET"]);
-});
-
-test("a lease has an exact token, and ends on time even if no timer has run", async (t) => {
-  t.mock.method(Date, "now", () => 1e12);
-  const { db, clock } = await setUp(t, [missing, stored, stored]);
-  const lease = await db.acquire("b", "k", { ttl: 1000 });
-  assert.deepEqual([lease.token, lease.held], [9007199254740993n, true]);
-  clock.now += 900;
-  assert.equal(lease.held, false);
-  await assert.rejects(lease.release(), { name: "LeaseLostError" });
-});
-
-test("a lease ends while its machine is suspended", async (t) => {
-  const wallClock = t.mock.method(Date, "now", () => 1e12);
-  const { db } = await setUp(t, [missing, stored]);
-  const lease = await db.acquire("b", "k", { ttl: 600_000 });
-  assert.equal(lease.held, true);
-
-  wallClock.mock.mockImplementation(() => 1e12 + 600_000);
-  assert.equal(lease.held, false);
 });
 
 test("invalid arguments send nothing", async (t) => {

@@ -21,11 +21,13 @@ const SHARED_OPTIONS = [...CLIENT_OPTIONS, ...BUCKET_OPTIONS, ...CALL_OPTIONS, "
 
 const NO_EFFECT = /these parameters have no effect/;
 
-// These are the only errors that are allowed. The first row applies of which a case has all words.
+// These are the only errors that are allowed. The first row applies of which a case has all `words`, and none of `unless`.
 const REFUSALS = [
   { words: ["ifAbsent", "default"], reason: /consistent bucket type/ },
   { words: ["ifVersion", "default"], reason: /consistent bucket type/ },
   ...["r", "pr"].flatMap((name) => ["get", "delete"].map((operation) => ({ words: [name, operation, "consistent"], reason: NO_EFFECT }))),
+  ...["r", "pr"].map((name) => ({ words: [name, "put", "consistent"], unless: ["context"], reason: NO_EFFECT })),
+  { words: ["consistency", "consistent"], unless: ["ifAbsent", "ifVersion"], reason: NO_EFFECT },
   ...["w", "pw", "dw"].flatMap((name) => ["put", "delete"].map((operation) => ({ words: [name, operation, "consistent"], reason: NO_EFFECT }))),
   { words: ["sloppyQuorum", "consistent"], reason: NO_EFFECT },
   { words: ["resolve", "get", "consistent"], reason: NO_EFFECT },
@@ -132,7 +134,8 @@ async function check(testCase, db) {
   if (before) await witness.put(key, before);
   const current = await witness.fetch(key);
 
-  const refusal = REFUSALS.find(({ words }) => words.every((word) => [...pair, operation, type].includes(word)));
+  const applies = (word) => [...pair, operation, type].includes(word);
+  const refusal = REFUSALS.find(({ words, unless = [] }) => words.every(applies) && !unless.some(applies));
   if (refusal) {
     await assert.rejects(call(testCase, current), refusal.reason);
     assert.equal(await witness.get(key), before);
