@@ -8,6 +8,7 @@ const isCleared = (value) => value === undefined || value === null || value === 
 const propertyOf = (value, name) => (Object.hasOwn(Object(value), name) ? Object(value)[name] : undefined);
 const changedFields = ({ fields: before, assigned = [] }, after) =>
   Object.keys({ ...before, ...after }).filter((name) => assigned.includes(name) || !isEqual(propertyOf(before, name), propertyOf(after, name)));
+const hasSameFields = (a, b) => isEqual(a, { ...b, cookie: a.cookie });
 function mergeSession(snapshot, after, stored) {
   const merged = new Map(Object.entries(stored));
   for (const name of changedFields(snapshot, after)) {
@@ -42,11 +43,11 @@ function isUpToDate(stored, remaining, merged, ttl) {
   return (
     Math.abs(ttl - remaining) < Math.min(ttl / 100, MAX_EXPIRY_SLACK) &&
     hasSameSettings(stored.cookie, merged.cookie) &&
-    isEqual(stored, { ...merged, cookie: stored.cookie })
+    hasSameFields(stored, merged)
   );
 }
 function hasSameSettings(a, b) {
   const [first, second] = [a, b].map((cookie) => ({ ...cookie, expires: Boolean(cookie.expires), originalMaxAge: undefined }));
   return isEqual(first, second) && Math.abs((a.originalMaxAge ?? 0) - (b.originalMaxAge ?? 0)) < MAX_AGE_DRIFT;
 }
-module.exports = { mergeSession, hasNewValues, isUpToDate };
+module.exports = { hasSameFields, mergeSession, hasNewValues, isUpToDate };

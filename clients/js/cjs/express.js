@@ -5,17 +5,18 @@ const { nextTick } = require("node:process");
 const session = require("express-session");
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
-const { hasNewValues, isUpToDate, mergeSession } = require("./express-rules.js");
+const { SessionEndedError, holdResponse, openResponseOf } = require("./express-response.js");
+const { hasNewValues, hasSameFields, isUpToDate, mergeSession } = require("./express-rules.js");
 const { backoff, sleep } = require("./timing.js");
 const ONE_DAY = 86_400_000;
 const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
-class SessionEndedError extends Error {}
 class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
   #snapshots = new WeakMap();
+  #submitted = new WeakMap();
   #writes = new Map();
   #requests = new Set();
   constructor(client, options = {}) {
@@ -58,8 +59,15 @@ class CartwheelStore extends session.Store {
     if (response && !this.#requests.has(request)) {
       this.#requests.add(request);
       response.once("close", () => this.#requests.delete(request));
+      response.once("pipe", () => report("save", this.#saveBeforePipe(request)));
     }
     return created;
+  }
+  async #saveBeforePipe(request) {
+    const data = request.session;
+    if (!data) return;
+    const before = this.#submitted.get(data) ?? this.#snapshots.get(data)?.fields ?? { cookie: {} };
+    if (!hasSameFields(before, toFields(data))) await holdResponse(request, this.#save(data.id, data));
   }
   async #forEach(visit) {
     await Promise.allSettled(this.#writes.values()); // Each write reports its own error.
@@ -78,6 +86,7 @@ class CartwheelStore extends session.Store {
   async #save(id, data) {
     const fields = toFields(data);
     const marks = markFields(data);
+    this.#submitted.set(data, fields);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
@@ -140,26 +149,6 @@ class CartwheelStore extends session.Store {
   }
   #lifetimeOf({ cookie }) {
     return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
-  }
-}
-function openResponseOf(request) {
-  const response = Object(request).res;
-  return response?.cork && !response.writableEnded && !response.destroyed ? response : undefined;
-}
-async function holdResponse(request, write, callback) {
-  const response = openResponseOf(request);
-  if (!response) return write;
-  const mayBeAutomatic = !response.headersSent || ["onsave", "ondestroy"].includes(callback?.name ?? "");
-  response.cork();
-  try {
-    await write;
-  } catch (error) {
-    const isAutomatic = mayBeAutomatic && response.headersSent && !response.writableEnded;
-    if (isAutomatic && error instanceof SessionEndedError) return; // The end of the session would have discarded the changes anyway.
-    if (isAutomatic) response.destroy();
-    throw error;
-  } finally {
-    if (openResponseOf(request)) response.uncork();
   }
 }
 function keyOf(id) {

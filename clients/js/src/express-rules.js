@@ -24,6 +24,9 @@ const propertyOf = (value, name) => (Object.hasOwn(Object(value), name) ? Object
 const changedFields = ({ fields: before, assigned = [] }, after) =>
   Object.keys({ ...before, ...after }).filter((name) => assigned.includes(name) || !isEqual(propertyOf(before, name), propertyOf(after, name)));
 
+/** @type {(a: Fields, b: Fields) => boolean} The cookies may differ. */
+export const hasSameFields = (a, b) => isEqual(a, { ...b, cookie: a.cookie });
+
 /**
  * Applies the changes between `snapshot` and `after` to `stored`. Throws if that would undo another request's removal.
  * @param {Snapshot} snapshot
@@ -99,7 +102,7 @@ export function isUpToDate(stored, remaining, merged, ttl) {
   return (
     Math.abs(ttl - remaining) < Math.min(ttl / 100, MAX_EXPIRY_SLACK) &&
     hasSameSettings(stored.cookie, merged.cookie) &&
-    isEqual(stored, { ...merged, cookie: stored.cookie })
+    hasSameFields(stored, merged)
   );
 }
 

@@ -6,10 +6,10 @@ import { nextTick } from "node:process";
 import session from "express-session";
 import { checkNumber, checkOptions } from "./arguments.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
-import { hasNewValues, isUpToDate, mergeSession } from "./express-rules.js";
+import { SessionEndedError, holdResponse, openResponseOf } from "./express-response.js";
+import { hasNewValues, hasSameFields, isUpToDate, mergeSession } from "./express-rules.js";
 import { backoff, sleep } from "./timing.js";
 
-/** @import { ServerResponse } from "node:http" */
 /** @import * as api from "./api.js" */
 /** @import * as declared from "./express-api.js" */
 /** @import { Fields, Snapshot } from "./express-rules.js" */
@@ -19,8 +19,6 @@ const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
 
-class SessionEndedError extends Error {}
-
 /** @implements {declared.CartwheelStore} */
 export class CartwheelStore extends session.Store {
   /** @type {api.Bucket<string>} Sessions are stored as text, so that JSON.parse decodes them as in other stores. */
@@ -28,6 +26,8 @@ export class CartwheelStore extends session.Store {
   #ttl;
   /** @type {WeakMap<object, Snapshot & {id: string, marks?: Record<string, unknown>}>} */
   #snapshots = new WeakMap();
+  /** @type {WeakMap<object, Fields>} The fields of each session object at its last save, even if that save has failed. */
+  #submitted = new WeakMap();
   /** @type {Map<string, Promise<unknown>>} The last write of each session that has writes in flight. */
   #writes = new Map();
   /** @type {Set<{sessionID: string, session?: unknown}>} The requests in flight that have loaded a session. */
@@ -95,8 +95,21 @@ export class CartwheelStore extends session.Store {
     if (response && !this.#requests.has(request)) {
       this.#requests.add(request);
       response.once("close", () => this.#requests.delete(request));
+      response.once("pipe", () => report("save", this.#saveBeforePipe(request)));
     }
     return created;
+  }
+
+  /**
+   * The visitor can receive all of a piped file, as from `sendFile`, before the response ends and express-session saves.
+   * @param {{session?: session.Session}} request
+   */
+  async #saveBeforePipe(request) {
+    const data = request.session;
+    if (!data) return;
+
+    const before = this.#submitted.get(data) ?? this.#snapshots.get(data)?.fields ?? { cookie: {} };
+    if (!hasSameFields(before, toFields(data))) await holdResponse(request, this.#save(data.id, data));
   }
 
   /**
@@ -128,6 +141,7 @@ export class CartwheelStore extends session.Store {
   async #save(id, data) {
     const fields = toFields(data);
     const marks = markFields(data);
+    this.#submitted.set(data, fields);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
@@ -228,42 +242,6 @@ export class CartwheelStore extends session.Store {
   /** @param {Fields} fields */
   #lifetimeOf({ cookie }) {
     return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
-  }
-}
-
-/**
- * Returns a request's HTTP response, unless that response has ended. A WebSocket has none.
- * @param {unknown} request
- * @returns {ServerResponse | undefined}
- */
-function openResponseOf(request) {
-  const response = Object(request).res;
-  return response?.cork && !response.writableEnded && !response.destroyed ? response : undefined;
-}
-
-/**
- * Holds back a request's response during a write. express-session writes the status before its automatic save has finished, so
- * only a closed connection can tell the visitor that this save has failed.
- * @param {unknown} request
- * @param {Promise<void>} write
- * @param {Function} [callback]
- */
-async function holdResponse(request, write, callback) {
-  const response = openResponseOf(request);
-  if (!response) return write;
-
-  // If the response is being streamed, only the name of express-session's callback reveals an automatic write.
-  const mayBeAutomatic = !response.headersSent || ["onsave", "ondestroy"].includes(callback?.name ?? "");
-  response.cork();
-  try {
-    await write;
-  } catch (error) {
-    const isAutomatic = mayBeAutomatic && response.headersSent && !response.writableEnded;
-    if (isAutomatic && error instanceof SessionEndedError) return; // The end of the session would have discarded the changes anyway.
-    if (isAutomatic) response.destroy();
-    throw error;
-  } finally {
-    if (openResponseOf(request)) response.uncork();
   }
 }
 

@@ -1,4 +1,5 @@
 // Tests of the store's methods, which Jest runs without a configuration.
+const { Readable } = require("node:stream");
 const { promisify } = require("node:util");
 const { createClient, UnknownOutcomeError } = require("cartwheel-client");
 const { CartwheelStore } = require("cartwheel-client/express");
@@ -6,6 +7,7 @@ const { CartwheelStore } = require("cartwheel-client/express");
 const db = createClient({ endpoints: process.env.ENDPOINT });
 const bucket = db.bucket("logins", { type: "consistent" });
 const put = jest.spyOn(Object.getPrototypeOf(bucket), "put");
+const remove = jest.spyOn(Object.getPrototypeOf(bucket), "delete");
 const store = new CartwheelStore(db, { bucket: "logins" });
 const [get, load, set, touch, destroy] = ["get", "load", "set", "touch", "destroy"].map((name) => promisify(store[name]).bind(store));
 const cookie = {};
@@ -166,6 +168,7 @@ async function visit(handler) {
   app.get("/", async (req, res, next) => {
     req.session.user = 1;
     await promisify(req.session.save).call(req.session);
+    await promisify(req.session.reload).call(req.session); // As in a later request, the session comes from the store.
     await handler(req, res, next);
   });
   const errors = [];
@@ -180,6 +183,15 @@ async function visit(handler) {
   } finally {
     server.close().closeAllConnections();
   }
+}
+
+/** Responds as `sendFile` does: the body has a length, and is complete before the response ends. */
+function pipeBody(res, body) {
+  async function* chunks() {
+    yield body;
+    await new Promise(setImmediate);
+  }
+  Readable.from(chunks()).pipe(res.set("Content-Length", body.length));
 }
 
 test("a logout does not abort a streamed response", async () => {
@@ -197,12 +209,47 @@ test.each([
   ["a redirect", (req, res) => res.redirect("/next"), "closed"],
   ["no body", (req, res) => res.status(204).end(), "closed"],
   ["a stream", (req, res) => res.write("first") && res.end("last"), "closed"],
+  ["a piped file", (req, res) => pipeBody(res, "done"), "closed"],
   ["its own error page", (req, res) => req.session.save((error) => res.status(error ? 409 : 200).send("sorry")), "409 sorry"],
+  ["a piped error page", (req, res) => req.session.save((error) => pipeBody(res.status(error ? 409 : 200), "sorry")), "409 sorry"],
 ])("after a refused save, a handler with %s does not report success", async (_, respond, expected) => {
   const { outcome } = await visit(async (req, res) => {
     await set(req.sessionID, { cookie });
     req.session.user = 2;
     respond(req, res);
+  });
+  expect(outcome).toBe(expected);
+});
+
+test("a change is stored before a piped file arrives", async () => {
+  const body = "x".repeat(1 << 20);
+  let id;
+  const { outcome, errors } = await visit((req, res) => {
+    id = req.sessionID;
+    delete req.session.user;
+    pipeBody(res, body);
+  });
+  expect([outcome === `200 ${body}`, errors]).toEqual([true, []]);
+  expect(await get(id)).not.toHaveProperty("user");
+});
+
+test("the end of a session does not abort a piped file", async () => {
+  const result = await visit(async (req, res) => {
+    await destroy(req.sessionID);
+    req.session.seen = 1;
+    pipeBody(res, "done");
+  });
+  expect(result).toEqual({ outcome: "200 done", errors: [] });
+});
+
+test.each([
+  ["succeeds", "204 ", () => {}],
+  ["fails", "closed", () => remove.mockRejectedValueOnce(new Error("rejected"))],
+])("the response waits for a logout without a callback that %s", async (_, expected, prepare) => {
+  prepare();
+  const { outcome } = await visit((req, res) => {
+    req.session.destroy();
+    res.status(204).end();
   });
   expect(outcome).toBe(expected);
 });
