@@ -22,14 +22,14 @@ async function acquireLock(remote, key, { ttl = 30_000, wait = Infinity, signal 
   try {
     for (let round = 0; ; round++) {
       cluster.throwIfAborted(signal);
-      const mustYield = await reservation?.hasOlderWaiter();
+      const mustYield = await reservation?.hasOlderWaiter(signal);
       if ((!mustYield || claim.mayHold) && (await tryClaim(claim, signal))) {
         return new Lease(claim, cluster.closed, reservation?.withdraw());
       }
       if (claim.version) claim = new Claim(bucket, key, ttl); // The lock was acquired, but has expired already.
       const waitLeft = deadline - performance.now();
       if (waitLeft <= 0) throw new LockedError(`Another client holds the lock ${remote.name}/${key}. Try again later, or wait longer.`);
-      if (!mustYield) await reservation?.write();
+      if (!mustYield) await reservation?.write(signal);
       await sleep(Math.min(backoff(mustYield ? round : Math.min(round, 2)), waitLeft), signal);
     }
   } catch (error) {
@@ -56,11 +56,11 @@ async function tryClaim(claim, signal) {
     await sleep(backoff(attempt), signal);
   }
 }
-async function tryBriefly(cluster, action, request) {
+async function tryBriefly(cluster, action, request, signal) {
   try {
-    return await withTimeout(OPTIONAL_REQUEST_TIMEOUT, undefined, request);
+    return await withTimeout(OPTIONAL_REQUEST_TIMEOUT, signal, request);
   } catch (error) {
-    cluster.warn(`Could not ${action}, so a waiting client may be delayed. ${error}`);
+    if (!signal?.aborted) cluster.warn(`Could not ${action}, so a waiting client may be delayed. ${error}`);
     return undefined;
   }
 }
@@ -81,18 +81,18 @@ class Reservation {
     this.#key = key;
     this.#ticket = `${new Date().toISOString().replace("Z", "000Z")} ${owner}`;
   }
-  async hasOlderWaiter() {
-    const ticket = await tryBriefly(this.#cluster, "read a lock's reservation", (signal) => this.#bucket.get(this.#key, { signal }));
+  async hasOlderWaiter(signal) {
+    const read = (/** @type {AbortSignal} */ limit) => this.#bucket.get(this.#key, { signal: limit });
+    const ticket = await tryBriefly(this.#cluster, "read a lock's reservation", read, signal);
     if (ticket !== this.#ticket) this.#rewriteAt = 0;
     return typeof ticket === "string" && ticket < this.#ticket;
   }
-  async write() {
+  async write(signal) {
     if (performance.now() < this.#rewriteAt) return;
     this.#rewriteAt = performance.now() + RESERVATION_TTL / 2;
     this.#wasWritten = true;
-    await tryBriefly(this.#cluster, "reserve a lock", (signal) =>
-      this.#bucket.put(this.#key, this.#ticket, { ttl: RESERVATION_TTL, signal }),
-    );
+    const put = (/** @type {AbortSignal} */ limit) => this.#bucket.put(this.#key, this.#ticket, { ttl: RESERVATION_TTL, signal: limit });
+    await tryBriefly(this.#cluster, "reserve a lock", put, signal);
   }
   async withdraw() {
     if (!this.#wasWritten) return;

@@ -37,3 +37,16 @@ test("a lease ends while its machine is suspended", async (t) => {
   wallClock.mock.mockImplementation(() => 1e12 + 600_000);
   assert.equal(lease.held, false);
 });
+
+for (const [step, script] of [
+  ["reads the reservation", []],
+  ["reserves the lock", [missing, conditionFailed]],
+]) {
+  test(`the signal ends a waiter while it ${step}`, { timeout: 120_000 }, async (t) => {
+    const controller = new AbortController();
+    const { db, warnings } = await setUp(t, [...script, () => controller.abort(), missing]);
+
+    await assert.rejects(db.acquire("b", "k", { signal: controller.signal }), { name: "AbortError" });
+    assert.deepEqual(warnings, []);
+  });
+}
