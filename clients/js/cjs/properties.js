@@ -13,11 +13,17 @@ async function readProperties({ cluster, name, path }, signal) {
 }
 async function setProperties({ cluster, name, path }, properties, signal) {
   if (builtInType(properties) !== "Object") throw new TypeError("The properties must be an object, such as { ttl: 3600 }.");
+  const unusedIndex = `${randomId()}_bin`;
   const { indexes } = properties;
-  if (builtInType(indexes) === "Object") properties = { ...properties, indexes: { ...Object(indexes), [`${randomId()}_bin`]: null } };
+  if (builtInType(indexes) === "Object") properties = { ...properties, indexes: { ...Object(indexes), [unusedIndex]: null } };
   const headers = { "Content-Type": "application/json" };
   const request = { method: "PUT", path: `/v1${path}/props`, params: {}, headers, body: toUtf8(formatJson(properties)) };
-  await cluster.runJson(new Call(`change the properties of ${name}`, { isWrite: true }), request, undefined, signal);
+  await cluster.runJson(new Call(`change the properties of ${name}`, { isWrite: true }), request, undefined, signal).catch((cause) => {
+    const isOlderNode = cause instanceof RequestError && cause.message.includes(unusedIndex);
+    if (!isOlderNode) throw cause;
+    const message = `Could not change the indexes of ${name}, because a node runs an older release. Upgrade all nodes first.`;
+    throw new RequestError(message, { cause, httpStatus: cause.httpStatus, code: cause.code });
+  });
 }
 async function declareIndex(bucket, index, pointers, signal) {
   checkName("index", index);

@@ -5,10 +5,10 @@ const { putOperation } = require("./operations.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } = require("./values.js");
 const MAX_CONFLICTS = 100;
-const RULES_THAT_DO_NOT_MERGE = [undefined, "default", "lww", "siblings"];
+const MERGING_RULES = ["union", "max", "json_merge"];
 const GZIP_MAGIC = [0x1f, 0x8b];
 async function updateKey(remote, merge, key, change, { ttl, ...options }) {
-  const canMerge = merge !== undefined || !RULES_THAT_DO_NOT_MERGE.includes(remote.resolve);
+  const canMerge = merge !== undefined || MERGING_RULES.includes(remote.resolve ?? "");
   if (!canMerge) options.consistency = "linearizable";
   let rule = canMerge ? remote.resolve : undefined;
   if (merge) rule = (await remote.isConsistent(options.signal)) ? undefined : "siblings";

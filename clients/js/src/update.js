@@ -10,7 +10,7 @@ import { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } from 
 /** @import { RemoteBucket } from "./remote.js" */
 
 const MAX_CONFLICTS = 100;
-const RULES_THAT_DO_NOT_MERGE = [undefined, "default", "lww", "siblings"];
+const MERGING_RULES = ["union", "max", "json_merge"];
 const GZIP_MAGIC = [0x1f, 0x8b];
 
 /**
@@ -22,7 +22,7 @@ const GZIP_MAGIC = [0x1f, 0x8b];
  * @param {api.CallOptions & api.Expiry} options
  */
 export async function updateKey(remote, merge, key, change, { ttl, ...options }) {
-  const canMerge = merge !== undefined || !RULES_THAT_DO_NOT_MERGE.includes(remote.resolve);
+  const canMerge = merge !== undefined || MERGING_RULES.includes(remote.resolve ?? "");
   if (!canMerge) options.consistency = "linearizable";
 
   let rule = canMerge ? remote.resolve : undefined;

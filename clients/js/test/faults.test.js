@@ -123,6 +123,12 @@ test("declareIndex waits for the index, and cannot replace the declarations of a
   assert.deepEqual(Object.values(JSON.parse(sent("body")[0]).indexes), ["/age", null]);
 });
 
+test("a node of the PreviousRelease refuses a change of indexes with advice", async (t) => {
+  const refuse = (response, [{ body }]) => respond(400, `the index "${Object.keys(JSON.parse(body).indexes)[1]}" is invalid`)(response);
+  const { bucket } = await setUp(t, [refuse]);
+  await assert.rejects(bucket.declareIndex("age_int", "/age"), { name: "RequestError", message: /Upgrade all nodes/ });
+});
+
 test("headers survive instrumentation that copies them, as OpenTelemetry does", async (t) => {
   const { bucket, sent } = await setUp(t, [stored]);
   const { request } = http;
