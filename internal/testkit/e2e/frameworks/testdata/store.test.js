@@ -23,11 +23,13 @@ test("a new object replaces the session, and is encoded by JSON.stringify", asyn
   expect(await get("json")).toEqual({ cookie, quantity: 1e16, date: "1970-01-01T00:00:00.000Z", ratio: null });
 });
 
-test("calls take effect in their order", async () => {
+test("each call follows the earlier writes", async () => {
   const data = { cookie, user: 1 };
-  const results = await Promise.all([set("order", data), get("order"), destroy("order"), set("order", data), get("order")]);
-  expect(results[1]).toEqual(data);
-  expect(results[4]).toBeNull();
+  const [, created] = await Promise.all([set("order", data), get("order")]);
+  expect(created).toEqual(data);
+
+  const results = await Promise.all([set("order", { cookie, user: 2 }), destroy("order"), set("order", data), get("order")]);
+  expect(results[3]).toBeNull();
 });
 
 test("loaded sessions and touch create nothing", async () => {
