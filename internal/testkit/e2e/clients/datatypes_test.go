@@ -51,7 +51,7 @@ func unknownTotal(s *scenario) {
 	write.RequestID = d.expectError("unknown", write).RequestID
 
 	p.inject(noFault)
-	s.send("DELETE", "counters", "/datatypes/likes", "")
+	s.send("DELETE", "counters", "/keys/likes", "")
 	s.expect("the total of a deleted counter", d.do(write).Count, (*int64)(nil))
 	s.expectStored("counters", "likes")
 }

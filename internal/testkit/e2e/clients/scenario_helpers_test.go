@@ -38,6 +38,8 @@ type scenario struct {
 	*cluster
 	language language
 	bucket   string
+	// emptyContexts has the context of each key from before its first sibling.
+	emptyContexts map[string]string
 }
 
 func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
@@ -49,7 +51,7 @@ func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
 			case "node":
 				e2e.RequireNodeJS(t)
 			}
-			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-")})
+			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-"), emptyContexts: map[string]string{}})
 		})
 	}
 }
@@ -98,7 +100,11 @@ func (s *scenario) bucketURL(bucketType string) string {
 // addSibling stores a text beside the values of a key, without any of the clients.
 func (s *scenario) addSibling(key, value string, headers ...string) {
 	s.Helper()
-	nothing := s.stored("default", "never-written").Context
+	if s.emptyContexts[key] == "" {
+		s.emptyContexts[key] = s.stored("default", key).Context
+	}
+
+	nothing := s.emptyContexts[key]
 	s.send(http.MethodPut, "default", "/keys/"+key+"?w=all", value, slices.Concat(
 		[]string{"Content-Type", "text/plain", "X-Cartwheel-Context", nothing}, headers)...)
 }

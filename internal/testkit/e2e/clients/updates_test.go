@@ -149,7 +149,8 @@ func updateChangesExpiry(s *scenario) {
 	}
 }
 
-// updateOfExpiringValue checks that an update starts again if the value expires between its read and its write.
+// updateOfExpiringValue checks that a value does not return if it expires between the read and the write of an update.
+// An atomic update starts again, and any other update expires with the value that it has read.
 func updateOfExpiringValue(s *scenario) {
 	d, p := s.connectThroughProxy(s.urls...)
 	d.do(request{Op: "get", Key: "k"}) // The client's process has started.
@@ -163,7 +164,13 @@ func updateOfExpiringValue(s *scenario) {
 
 		p.inject(beforeFirstWrite(func() { time.Sleep(time.Until(expires) + 10*time.Millisecond) }))
 		d.do(appendText(bucketType, "k", "!"))
-		s.expect("the key after its expiry", s.stored(bucketType, "k").storedValue, storedValue{Value: "!", ContentType: "text/plain"})
+
+		stored := s.stored(bucketType, "k")
+		hasKeptExpiry := bucketType == "default" && stored.Status == http.StatusNotFound
+		if !hasKeptExpiry {
+			s.expect("the value after its expiry", stored.Value, "!")
+			s.expect("the new value has no expiry time", stored.Expires.IsZero(), true)
+		}
 	}
 }
 
