@@ -27,6 +27,14 @@ function fromUtf8(bytes) {
     return undefined;
   }
 }
+function fromCharset(bytes, contentType) {
+  const [, charset] = contentType.match(/;\s*charset="?([\w.:-]+)/i) ?? [];
+  try {
+    return charset ? new TextDecoder(charset, { fatal: true }).decode(bytes) : undefined;
+  } catch {
+    return undefined;
+  }
+}
 function concatBytes(chunks) {
   if (chunks.length === 1 && chunks[0].length === chunks[0].buffer.byteLength) return new Uint8Array(chunks[0].buffer);
   const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
@@ -110,4 +118,4 @@ function proxyAdvice(target) {
   if (!path.includes("%2F")) return "";
   return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F";
 }
-module.exports = { builtInType, randomId, toHex, checkText, toUtf8, fromUtf8, concatBytes, toByteString, fromByteString, toBase64, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };
+module.exports = { builtInType, randomId, toHex, checkText, toUtf8, fromUtf8, fromCharset, concatBytes, toByteString, fromByteString, toBase64, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };

@@ -1,7 +1,7 @@
 // Code generated from src/values.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { parseVersion } = require("./call.js");
-const { formatJson, fromBase64, fromUtf8, parseJson, toUtf8, unescapeName } = require("./encoding.js");
+const { formatJson, fromBase64, fromCharset, fromUtf8, parseJson, toUtf8, unescapeName } = require("./encoding.js");
 const { CartwheelError, SiblingsError } = require("./errors.js");
 const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
@@ -22,7 +22,7 @@ function decodeValue(key, { type, value = "", json, base64, bytes, content_type 
   if (base64 !== undefined) bytes = fromBase64(base64); // Large text can arrive in base64 too.
   const isJson = JSON_TYPE.test(content_type);
   if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
-  const text = bytes ? fromUtf8(bytes) : String(value);
+  const text = bytes ? (fromUtf8(bytes) ?? fromCharset(bytes, content_type)) : String(value);
   if (text === undefined) return bytes;
   if (!isJson) return text;
   try {

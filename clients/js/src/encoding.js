@@ -48,6 +48,20 @@ export function fromUtf8(bytes) {
 }
 
 /**
+ * Returns undefined if the content type names no known charset, or if the bytes are invalid in that charset.
+ * @param {Uint8Array} bytes
+ * @param {string} contentType
+ */
+export function fromCharset(bytes, contentType) {
+  const [, charset] = contentType.match(/;\s*charset="?([\w.:-]+)/i) ?? [];
+  try {
+    return charset ? new TextDecoder(charset, { fatal: true }).decode(bytes) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
  * Returns a plain Uint8Array that fills its buffer. The caller must not use the chunks afterwards.
  * @param {Uint8Array[]} chunks
  */

@@ -1,7 +1,7 @@
 // Conversions between JavaScript values and stored values.
 
 import { parseVersion } from "./call.js";
-import { formatJson, fromBase64, fromUtf8, parseJson, toUtf8, unescapeName } from "./encoding.js";
+import { formatJson, fromBase64, fromCharset, fromUtf8, parseJson, toUtf8, unescapeName } from "./encoding.js";
 import { CartwheelError, SiblingsError } from "./errors.js";
 
 /** @import * as api from "./api.js" */
@@ -39,7 +39,7 @@ function decodeValue(key, { type, value = "", json, base64, bytes, content_type 
   if (base64 !== undefined) bytes = fromBase64(base64); // Large text can arrive in base64 too.
   const isJson = JSON_TYPE.test(content_type);
   if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
-  const text = bytes ? fromUtf8(bytes) : String(value);
+  const text = bytes ? (fromUtf8(bytes) ?? fromCharset(bytes, content_type)) : String(value);
   if (text === undefined) return bytes;
   if (!isJson) return text;
   try {
