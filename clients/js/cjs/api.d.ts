@@ -186,7 +186,7 @@ export interface Bucket<T> {
    * its content type if that type fits the new value.
    *
    * In a consistent bucket type, the update is atomic, and starts again up to 100 times if another client was faster. Elsewhere,
-   * concurrent updates become siblings, so the bucket must keep siblings, and needs `merge` or a `resolve` option that merges them.
+   * concurrent updates become siblings, so the bucket must keep siblings, and needs `merge`, or `resolve` with `union` or `max`.
    * Otherwise the update throws a `RequestError` before it calls `change`.
    */
   update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;

@@ -5,7 +5,7 @@ const { putOperation } = require("./operations.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } = require("./values.js");
 const MAX_CONFLICTS = 100;
-const MERGING_RULES = ["union", "max", "json_merge"];
+const MERGING_RULES = ["union", "max"];
 const GZIP_MAGIC = [0x1f, 0x8b];
 async function updateKey(remote, merge, key, change, { ttl, ...options }) {
   const canMerge = merge !== undefined || MERGING_RULES.includes(remote.resolve ?? "");

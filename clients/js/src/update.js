@@ -10,7 +10,8 @@ import { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } from 
 /** @import { RemoteBucket } from "./remote.js" */
 
 const MAX_CONFLICTS = 100;
-const MERGING_RULES = ["union", "max", "json_merge"];
+// With json_merge, the later of two updates would win every field, including those that only the other update has changed.
+const MERGING_RULES = ["union", "max"];
 const GZIP_MAGIC = [0x1f, 0x8b];
 
 /**

@@ -143,7 +143,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
 
     test("update refuses a bucket in which it could lose a change, before it calls the function", async () => {
       const name = uniqueName();
-      for (const resolve of [undefined, "lww", "siblings"]) {
+      for (const resolve of [undefined, "lww", "siblings", "json_merge"]) {
         await assert.rejects(db.bucket(name, { resolve }).update("k", assert.fail), { name: "RequestError", message: /"merge".*"consistent"/ });
       }
 
