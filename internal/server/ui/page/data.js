@@ -14,8 +14,8 @@ import { state } from "./state.js";
 /** @type {Place} */
 let place = { type: "default", bucket: "", key: "" };
 
-/** @returns {boolean} Whether a browser can request the current bucket and key. */
-const isAddressable = () => !isDotSegment(place.bucket) && !isDotSegment(place.key);
+/** @returns {boolean} Whether a browser can request the current place. */
+const isAddressable = () => !Object.values(place).some(isDotSegment);
 
 /**
  * Follows the address #/data/BUCKET/KEY, which ends in ?type=TYPE for a bucket type other than the default.
@@ -71,6 +71,6 @@ function shellAdvice() {
   // Without "--", a name that starts with a dash would be read as a flag.
   const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
   return h("section", { class: "stack" },
-    softText("The console cannot open a bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
+    softText("The console cannot open a type, bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
     commandBox(words.map(shellQuote).join(" ")));
 }

@@ -285,11 +285,14 @@ function optionFields(object) {
 export function quorumFields({ explanation, read }) {
   const replicas = explanation?.n || read.receipt?.n || 3;
   const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all", ...zoneQuorums()];
-  const field = (label, name) => {
+  const field = (label, name, help) => {
     if (!levels.includes(quorums[name])) quorums[name] = "";
-    return h("label", {}, label, dropdown({ name }, levels, quorums[name], (level) => { quorums[name] = level; }, (level) => level || "Bucket default"));
+    return h("label", { title: help }, label, dropdown({ name }, levels, quorums[name], (level) => { quorums[name] = level; }, (level) => level || "Bucket default"));
   };
-  return [field("Write quorum (W)", "w"), field("Durable writes (DW)", "dw")];
+  return [
+    field("Write quorum (W)", "w", "The number of replicas that must acknowledge the write"),
+    field("Durable writes (DW)", "dw", "The number of replicas that must have stored the write. The write waits for the larger of W and DW."),
+  ];
 }
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
@@ -307,11 +310,15 @@ function actionButtons(object, canWrite) {
 
 /** @type {(object: OpenObject) => HTMLElement} */
 export function editorPanel(object) {
-  const { values, headers } = object.read, draft = currentDraft(object);
+  const { values, headers, receipt } = object.read, draft = currentDraft(object);
   if (draft.needsChoice) {
     return section("editor", "Merge the siblings", h("p", {}, draft.origin), actionButtons(object, false));
   }
   const { note, error, forecast, command, isValid } = planWrite(object);
+  const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."
+    : isLinearizable(object.read) ? "The write succeeds only if the key has not changed since you read it."
+      : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
+        : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
   return section("editor", values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value",
     draft.origin && softText(draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
@@ -321,7 +328,7 @@ export function editorPanel(object) {
     error ? errorText(error) : !!note && softText(note),
     forecastView(forecast),
     !draft.ttl && currentExpiry(object) && checkbox("Keep the current expiry time", draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry })),
-    headers.has("X-Cartwheel-Context") && checkbox("Send the context", !draft.blind, (checked) => editDraft(object, draft, { blind: !checked })),
+    headers.has("X-Cartwheel-Context") && checkbox("Send the context", !draft.blind, (checked) => editDraft(object, draft, { blind: !checked }), contextHelp),
     actionButtons(object, isValid),
     isValid && commandBox(command));
 }

@@ -27,6 +27,7 @@ const PROPERTIES = {
   read_repair: ["Read repair, relative to the response", ["before", "after"]],
 };
 
+/** A data type fixes these properties, so the panel omits them. */
 const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context", "max_value_bytes"];
 
 /** In a consistent type, these properties are fixed or have no effect. */

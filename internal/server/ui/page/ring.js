@@ -23,7 +23,10 @@ export function ringPanel(highlighted) {
   const levels = partitionsByReplicasUp(ring);
   const scopes = quorumScopes();
   const hasQuorum = (partition) => scopes.every(({ owners, n }) => owners[partition].filter((m) => isUp(ring.members[m])).length > n / 2);
-  const levelButton = (partitions, replicasUp) => button([h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`], () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }), { class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring", "aria-pressed": String(markedLevel === replicasUp) });
+  const levelButton = (partitions, replicasUp) => button(
+    [h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`],
+    () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }),
+    { class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring", "aria-pressed": String(markedLevel === replicasUp) });
   return h("section", { class: "ring" },
     ringDiagram({
       highlighted, selected: hoveredPartition, marked: levels[markedLevel],

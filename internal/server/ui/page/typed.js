@@ -1,7 +1,8 @@
 // Displays a counter, set, map or sketch, with the controls that update each part of it.
 
+import { dataLink } from "./api.js";
 import { TYPE_LABELS } from "./datatypes.js";
-import { button, dropdown, form, h, inlineField } from "./dom.js";
+import { button, dropdown, form, h, inlineField, softText } from "./dom.js";
 import { formatCount, formatDate, formatName, plural } from "./format.js";
 import { scheduleRender } from "./state.js";
 
@@ -218,5 +219,6 @@ export function typedPanel({ dataType: { name, legacy }, read: { typed: { value,
       !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
     h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
+    legacy && softText("Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());
 }
