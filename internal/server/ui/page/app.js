@@ -7,7 +7,7 @@
 import { session, signInView, signOut } from "./auth.js";
 import { clusterView } from "./cluster.js";
 import { dataView, openData } from "./data.js";
-import { button, h, patchChildren, softText, svg } from "./dom.js";
+import { button, h, patchChildren, softText } from "./dom.js";
 import { formatDuration } from "./format.js";
 import { assessHealth } from "./health.js";
 import { labView } from "./lab.js";
@@ -44,7 +44,7 @@ function render() {
       : state.disconnectedSince ? `No response for ${formatDuration((Date.now() - state.disconnectedSince) / 1000)}`
         : state.cluster ? `Connected to ${state.cluster.node}` : "Connecting…"),
     !!session.token && button("Sign out", signOut, { class: "quiet" }),
-    button(svg("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, svg("circle", { cx: 8, cy: 8, r: 6.5 }), svg("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" })), toggleTheme, { class: "quiet theme", "aria-label": "Switch between the light and dark theme" }));
+    button("", toggleTheme, { class: "quiet theme", "aria-label": "Switch between the light and dark theme" }));
   patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p", { class: "notice warn" }, text)));
   patchChildren(document.getElementById("main"), session.signInRequired ? signInView(() => { applyRoute(); poll(); })
     : state.cluster || state.disconnectedSince ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](health)

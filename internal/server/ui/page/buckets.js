@@ -10,7 +10,7 @@ import { scheduleRender } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
-  { name: "Bucket" }, { name: "Type" }, { name: "N / R / W", help: "Replicas per key, read quorum and write quorum" }, { name: "Concurrent writes" },
+  "Bucket", "Type", { name: "N / R / W", help: "Replicas per key, read quorum and write quorum" }, "Concurrent writes",
   { name: "TTL", help: "How long values live after they are written" }, { name: "Keys", numeric: true },
 ];
 

@@ -66,7 +66,7 @@ export function causalityPanel(explanation, lastWriteWins) {
     superseded.map((dot) => svg("circle", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: `superseded ${colourClass(name)}` }, svg("title", {}, `Write ${dot.counter} on ${name} (superseded)`))),
     current.map(({ dot, deleted, letter }) => {
       const [cx, cy] = positions.get(dotId(dot));
-      return svg("g", { class: `dot ${colourClass(name)}` }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5, "text-anchor": "middle" }, deleted ? "×" : letter));
+      return svg("g", { class: `dot ${colourClass(name)}` }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5 }, deleted ? "×" : letter));
     }),
   ];
   const text = summaryText(live, lastWriteWins);

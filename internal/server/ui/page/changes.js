@@ -3,7 +3,7 @@
 import { bucketPath, curlCommand, decodeJSON, errorMessage, recordWarning, urlVia } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { confirmAction } from "./confirm.js";
-import { button, commandBox, errorText, h, softText, table } from "./dom.js";
+import { button, commandBox, errorText, h, softText, statusText, table } from "./dom.js";
 import { formatCount, formatTime, plural } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
 import { scheduleRender } from "./state.js";
@@ -129,7 +129,7 @@ async function turnOn(target, place) {
 export function changesView(place) {
   const path = `${bucketPath(place)}/changes`;
   if (path !== feed?.path) {
-    feed?.running?.abort();
+    stop();
     feed = { path, changes: [], since: "now" };
   }
   const { changes, running, status, error, isOff } = feed, total = changes[0]?.number ?? 0;
@@ -140,9 +140,9 @@ export function changesView(place) {
   });
   return h("section", { class: "listing live", "data-key": path },
     h("div", { class: "bar" }, h("h2", {}, "Live changes"), button(label, onclick)),
-    isOff ? h("p", { class: "soft", role: "status" }, "The change feed of this bucket is off.")
-      : error ? errorText(error) : !!running && h("p", { class: "soft", role: "status" }, status),
-    total > 0 && table("changes", [{ name: "Key" }, { name: "Change" }, { name: "Received" }], changes.map(row)),
+    isOff ? statusText("The change feed of this bucket is off.")
+      : error ? errorText(error) : !!running && statusText(status),
+    total > 0 && table("changes", ["Key", "Change", "Received"], changes.map(row)),
     total > MAX_ROWS && softText(`The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
     !!running && commandBox(feed.command));
 }

@@ -11,13 +11,13 @@ import { isUp, setState, state } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
-  { name: "Node" }, { name: "State" },
+  "Node", "State",
   { name: "Ownership", numeric: true, help: "The node's share of all replicas" },
   { name: "Keys", numeric: true, help: "Keys of which the node stores a replica, including tombstones" },
   { name: "Disk used", numeric: true, help: "The size of the node's data" },
   { name: "Hints", numeric: true, help: "Writes that the node stores for other nodes that were down" },
   { name: "Latency", numeric: true, help: "The latency of the client requests that the node coordinates" },
-  { name: "Version" },
+  "Version",
 ];
 
 /** @type {(health: import("./health.js").Health) => unknown} */

@@ -3,7 +3,7 @@
 import { curlCommand, dataLink, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { canCompress, charsetOf, compress, encodeText, restoreLineEndings } from "./content.js";
-import { button, checkbox, commandBox, dropdown, errorText, h, memo, section, softText, textField } from "./dom.js";
+import { button, checkbox, commandBox, dropdown, errorText, h, memo, outcomeText, section, softText, textField } from "./dom.js";
 import { forecastView, forecastWrite } from "./expiry.js";
 import { keepFocusNearby } from "./focus.js";
 import { formatBytes, formatName } from "./format.js";
@@ -305,21 +305,21 @@ function actionButtons(object, canWrite) {
     !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
     draft.previous ? action("Restore my changes", () => editDraft(object, draft.previous), "quiet")
       : draft.edits > 0 && action("Discard my changes", () => { object.draft = null; }, "quiet"),
-    isSending ? h("span", { role: "status", class: "soft" }, "Sending…") : outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
+    outcomeText(outcome, isSending));
 }
 
 /** @type {(object: OpenObject) => HTMLElement} */
 export function editorPanel(object) {
   const { values, headers, receipt } = object.read, draft = currentDraft(object);
-  if (draft.needsChoice) {
-    return section("editor", "Merge the siblings", h("p", {}, draft.origin), actionButtons(object, false));
-  }
+  const title = values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value";
+  if (draft.needsChoice) return section("editor", title, h("p", {}, draft.origin), actionButtons(object, false));
+
   const { note, error, forecast, command, isValid } = planWrite(object);
   const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."
     : isLinearizable(object.read) ? "The write succeeds only if the key has not changed since you read it."
       : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
         : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
-  return section("editor", values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value",
+  return section("editor", title,
     draft.origin && softText(draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
     fileField(object),

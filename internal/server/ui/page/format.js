@@ -10,14 +10,14 @@ export const escapeInvisible = (name) => name.replace(/[\p{Cc}\xad\u200b\u200e\u
 export const formatName = (name) => escapeInvisible(name.replace(/(?! )\p{Zs}|␣|\\(?=u[\da-f]{4})/gu, escapeCharacter))
   .replace(/ {2,}|^ | $/g, (spaces) => "␣".repeat(spaces.length));
 
-/** @type {(n: number, singular: string, many?: string) => string} Returns "1 key" or "2 keys". */
-export const plural = (n, singular, many = singular + "s") => `${formatCount(n)} ${n === 1 ? singular : many}`;
+/** @type {(n: number, singular: string) => string} Returns "1 key" or "2 keys". */
+export const plural = (n, singular) => `${formatCount(n)} ${singular}${n === 1 ? "" : "s"}`;
 
 /** @type {(n: ?number) => string} */
 export const formatCount = (n) => n == null ? "–" : Math.round(n).toLocaleString("en-US");
 
 /** @type {(names: string[]) => string} Returns "a, b and c". */
-export const formatList = (names) => names.length < 2 ? names.join("") : names.slice(0, -1).join(", ") + " and " + names.at(-1);
+export const formatList = (names) => new Intl.ListFormat("en-GB").format(names);
 
 /** @type {(names: string[]) => string} Returns "a is" or "a and b are". */
 export const formatSubject = (names) => `${formatList(names)} ${names.length > 1 ? "are" : "is"}`;

@@ -2,7 +2,7 @@
 
 import { bucketPath, curlCommand, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { button, commandBox, errorText, form, h, inlineField, table, textField } from "./dom.js";
+import { button, commandBox, errorText, form, h, inlineField, statusText, table, textField } from "./dom.js";
 import { escapeInvisible, formatName } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
 import { scheduleRender, state } from "./state.js";
@@ -57,8 +57,8 @@ function hitsView(place) {
   const { query, url, hits, next, error } = panel.page;
   const row = ([term, key]) => ({ cells: [entryName(entryOf(key), place), h("bdi", {}, formatName(entryOf(term).name ?? term))] });
   return [
-    error ? errorText(error) : hits?.length ? table("hits", [{ name: "Key" }, { name: "Term" }], hits.map(row))
-      : h("p", { class: "soft", role: "status" }, hits ? "No further keys match." : "Loading…"),
+    error ? errorText(error) : hits?.length ? table("hits", ["Key", "Term"], hits.map(row))
+      : statusText(hits ? "No further keys match." : "Loading…"),
     !!next && h("div", { class: "actions" }, button("Next hits", () => loadHits(query, next))),
     url && commandBox(curlCommand("GET", url)),
   ];
@@ -120,7 +120,7 @@ export function indexesView(place) {
   return h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
     errorText(panel.error),
-    indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state: progress, done = 0 }]) =>
+    indexes.length > 0 && table("declared", ["Index", "JSON Pointers", "State"], indexes.map(([name, { from, state: progress, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[progress] ?? `Building, ${Math.floor(100 * done)}%`] }))),
     indexes.length > 0 && form({ class: "actions" }, queryIndex,
       inlineField("index", "Index", { list: "index-names", required: true }), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),

@@ -9,7 +9,7 @@ import { escapeInvisible, formatBytes, formatCount, formatDate, formatDuration }
 import { indexesView } from "./indexes.js";
 import { KeyCount, Listing, entryName } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
-import { mergeReplicas } from "./replicas.js";
+import { mergeReplicas, withoutTombstones } from "./replicas.js";
 import { state } from "./state.js";
 import { hexBytes } from "./values.js";
 
@@ -21,14 +21,14 @@ const PREVIEW_BYTES = 160;
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
-  { name: "Key" }, { name: "Size", numeric: true, help: "The size of the value, or of all siblings together" }, { name: "Expires" },
+  "Key", { name: "Size", numeric: true, help: "The size of the value, or of all siblings together" }, "Expires",
   { name: "Siblings", numeric: true, help: "The stored siblings. A read returns identical siblings as one value." },
   { name: "Preview", help: "The start of the newest value" },
 ];
 
 /**
  * @typedef {import("./replicas.js").Version} Version
- * @typedef {{text: string, isValue: boolean}} Preview The text is either the start of the value or a note about it.
+ * @typedef {{value: string} | string} Preview Either the start of the value or a note about it.
  * @typedef {{versions?: Version[], preview: Preview}} KeyDetails
  */
 
@@ -47,9 +47,6 @@ export function openKeys(bucket) {
   listing.load();
 }
 
-/** @type {(text: string) => Preview} */
-const previewNote = (text) => ({ text, isValue: false });
-
 /**
  * Loads the sizes and expiry times from /cluster/explain, whose response has no values, and then the preview.
  * @param {import("./listing.js").Entry} entry
@@ -60,12 +57,12 @@ async function loadDetails(entry, signal) {
   const path = `${listing.path}/${entry.encoded}`;
   const response = await sendRequest("GET", `/cluster/explain?type=${encodeURIComponent(place.type)}&bucket=${encodeURIComponent(place.bucket)}&key=${entry.encoded}`, { signal });
   const explanation = parseJSON(response);
-  if (!explanation) return { preview: previewNote(`Could not be loaded: ${errorMessage(response)}`) };
-  if (explanation.owners.every((owner) => owner.error)) return { preview: previewNote("No replica responded") };
-  const versions = mergeReplicas(explanation).live, newest = versions.findLast((version) => !version.deleted);
-  if (!newest) return { versions, preview: previewNote("No owner has a value") };
-  if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: previewNote(`Too large to preview (${newest.content_type})`) };
-  return { versions, preview: isDotSegment(entry.name) ? previewNote("No preview") : await loadPreview(path, newest, signal) };
+  if (!explanation) return { preview: `Could not be loaded: ${errorMessage(response)}` };
+  if (explanation.owners.every((owner) => owner.error)) return { preview: "No replica responded" };
+  const versions = mergeReplicas(explanation).live, newest = withoutTombstones(versions).at(-1);
+  if (!newest) return { versions, preview: "No owner has a value" };
+  if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: `Too large to preview (${newest.content_type})` };
+  return { versions, preview: isDotSegment(entry.name) ? "No preview" : await loadPreview(path, newest, signal) };
 }
 
 /**
@@ -78,11 +75,11 @@ async function loadPreview(path, version, signal) {
   const typed = hasDataType(version) && await loadTypedPreview(path, signal);
   if (typed) return typed;
   const response = await sendRequest("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
-  if (response.status !== 200) return previewNote(response.code === "not_found" ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
-  if (!response.data.length) return previewNote("Empty value");
+  if (response.status !== 200) return response.code === "not_found" ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`;
+  if (!response.data.length) return "Empty value";
   const text = decodeText(response.data, version.content_type, response.truncated);
-  if (text == null) return previewNote(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
-  return { text: escapeInvisible(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
+  if (text == null) return `Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`;
+  return { value: escapeInvisible(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : "") };
 }
 
 /** @type {(version: Version) => boolean} Whether a version is labelled as the state of a data type. */
@@ -93,7 +90,7 @@ async function loadTypedPreview(path, signal) {
   const { status, data, truncated } = await sendRequest("GET", typedPath(path, place.type === "default" ? "counters" : "datatypes"), { signal, maxBytes: PREVIEW_BYTES });
   if (status !== 200) return null;
   const text = valueText(decodeText(data, "", truncated) ?? "", truncated);
-  return { text: escapeInvisible(text) + (truncated && !/[\]}]$/.test(text) ? "…" : ""), isValue: true };
+  return { value: escapeInvisible(text) + (truncated && !/[\]}]$/.test(text) ? "…" : "") };
 }
 
 /**
@@ -114,8 +111,8 @@ function expiryCell(values) {
  */
 function keyRow(entry, showsSiblings) {
   /** @type {KeyDetails} */
-  const { versions = [], preview = previewNote("Loading…") } = entry.details || {};
-  const values = (showsSiblings ? versions : versions.slice(-1)).filter((version) => !version.deleted);
+  const { versions = [], preview = "Loading…" } = entry.details || {}, text = preview.value ?? preview;
+  const values = withoutTombstones(showsSiblings ? versions : versions.slice(-1));
   const figures = !values.length ? ["–", "–", "–"] : [
     formatBytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiryCell(values),
     values.length > 1 && !values.every(hasDataType) ? h("span", { class: "badge warn" }, formatCount(values.length)) : h("span", { class: "soft" }, "None"),
@@ -123,7 +120,7 @@ function keyRow(entry, showsSiblings) {
   return {
     attributes: { "data-key": entry.encoded },
     cells: [entryName(entry, place), ...figures,
-      h("span", { class: `preview ${preview.isValue ? "mono" : "soft"}`, title: preview.text }, preview.text)],
+      h("span", { class: `preview ${preview.value ? "mono" : "soft"}`, title: text }, text)],
   };
 }
 

@@ -7,8 +7,9 @@ import { formatList } from "./format.js";
 import { awaitRepair, readRepairCounters } from "./lab-repair.js";
 import { formatDelay, latencyControls } from "./latency.js";
 import { poll } from "./poll.js";
-import { fetchExplanation, replicaDiagram } from "./replicas.js";
-import { colourClass, isUp, scheduleRender, state } from "./state.js";
+import { fetchExplanation, replicaDiagram, withoutTombstones } from "./replicas.js";
+import { nodeCircle } from "./ring-diagram.js";
+import { isUp, scheduleRender, state } from "./state.js";
 
 /**
  * @typedef {object} StepResult The outcome of one request or observation of the tutorial.
@@ -136,7 +137,7 @@ function linkDiagram(nodes, cuts, delays) {
     const delay = delayOf.get(`${a.name} ${b.name}`), roundTrip = delay ? ` (round trip ${formatDelay(delay)})` : "";
     if (delay && delays.length <= MAX_LABELS) {
       const along = 2 * (k + 1) === nodes.length && nodes.length > 2 ? .33 : .5; // diameters cross at their midpoints
-      labels.push(svg("text", { class: "round-trip", "text-anchor": "middle", x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
+      labels.push(svg("text", { class: "round-trip", x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
     }
     const label = cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`;
     lines.push(svg("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": label,
@@ -144,8 +145,8 @@ function linkDiagram(nodes, cuts, delays) {
       svg("path", { class: "hit", d: line }), svg("path", { d: line }), svg("title", {}, label)));
   }));
   return svg("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
-    labels.length > 0 && svg("text", { class: "round-trip", x: -148, y: 114 }, "Round trips in ms"),
-    nodes.map((n, i) => svg("g", { class: `node-circle ${n.state === "running" ? "idle" : "unavailable"} ${colourClass(n.name)}`, transform: `translate(${positions[i]})` }, svg("circle", { r: 21 }), svg("text", { "text-anchor": "middle", y: 5 }, n.name))));
+    labels.length > 0 && svg("text", { class: "round-trip caption", x: -148, y: 114 }, "Round trips in ms"),
+    nodes.map((n, i) => nodeCircle({ name: n.name, role: n.state === "running" ? "idle" : "unavailable" }, positions[i], 21)));
 }
 
 // The tutorial.
@@ -262,7 +263,7 @@ const STEPS = [
     run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
       await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await readSiblings(owners[0])]) },
   { title: "Resolve the siblings",
-    text: () => "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
+    text: "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     button: "Write “mint and chai”",
     run: ({ owners }) => withContext(owners[1], async (context) =>
       [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context }), await readExpecting(owners[0], "mint and chai")]) },
@@ -285,11 +286,6 @@ async function runStep(index, roles) {
   refreshKey(); // The next step does not wait for the diagram.
 }
 
-/** @returns {void} */
-function startAgain() {
-  Object.assign(lab, { step: 0, results: [] });
-}
-
 /** @returns {?HTMLElement} The button of the current step, or the link that follows the last step. */
 const nextControl = () => document.querySelector(".tutorial button.main, .tutorial .actions a");
 
@@ -308,7 +304,7 @@ function tutorialPanel(explanation) {
         lab.results[i]?.[0].curl && i >= lab.step - 1 && commandBox(lab.results[i].flatMap((result) => result.curl ?? []).join("\n"))]))),
     lab.step > 0 && h("p", { class: "actions" },
       lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/lab/${KEY}` }, "Open the key in the Data view")],
-      button("Start again", () => keepFocus(startAgain, nextControl), { disabled: lab.busy })));
+      button("Start again", () => keepFocus(() => Object.assign(lab, { step: 0, results: [] }), nextControl), { disabled: lab.busy })));
 }
 
 /** @returns {HTMLElement} The way to the Lab from the console of a node, which cannot inject faults. */
@@ -328,7 +324,7 @@ export function labView() {
   if (Date.now() - lab.refreshedAt > 1900) refreshKey();
   const explanation = lab.explanation;
   if (!explanation) return softText("Loading…");
-  const values = explanation.live.filter((version) => !version.deleted);
+  const values = withoutTombstones(explanation.live);
   return h("div", { class: "lab" }, tutorialPanel(explanation),
     section("key", `Replicas of the key “${KEY}”`,
       state.ring && replicaDiagram(explanation, explanation.write),

@@ -1,7 +1,7 @@
 // A list of buckets or keys that is loaded one page at a time, together with the details of each row.
 
 import { curlCommand, dataLink, errorMessage, isMissing, parseJSON, sendRequest } from "./api.js";
-import { button, commandBox, form, h, inlineField } from "./dom.js";
+import { button, commandBox, form, h, inlineField, statusText } from "./dom.js";
 import { formatCount, formatName } from "./format.js";
 import { scheduleRender } from "./state.js";
 
@@ -149,7 +149,7 @@ export class Listing {
     const pageButton = (label, enabled, pages) => button(label, () => this.loading || this.load(pages), { disabled: !enabled });
     return [
       h("div", { class: "bar pager" },
-        h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
+        statusText(this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
         (first > 0 || !!this.#next) && h("div", { class: "actions" },
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
       this.#urls.length > 0 && commandBox(this.#urls.map((url) => curlCommand("GET", url)).join("\n")),

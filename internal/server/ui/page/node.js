@@ -74,7 +74,7 @@ function details(member, report) {
 function hintsTable(report) {
   const hints = (report.repair?.hints || []).filter((hint) => hint.count);
   return hints.length > 0 && section(null, "Hints stored on this node",
-    table("hints", [{ name: "Owner" }, { name: "Hints", numeric: true }, { name: "Size", numeric: true }], hints.map((hint) => ({
+    table("hints", ["Owner", { name: "Hints", numeric: true }, { name: "Size", numeric: true }], hints.map((hint) => ({
       cells: [[h("a", { href: nodeLink(hint.owner) }, hint.owner), hint.error ? h("small", {}, `The last delivery failed: ${hint.error}`) : null], formatCount(hint.count), formatBytes(hint.bytes)],
     }))));
 }

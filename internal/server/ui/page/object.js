@@ -6,7 +6,7 @@ import { COUNTER_CONTENT_TYPE, fetchBucket, legacyCounter, readTyped } from "./d
 import { button, errorText, h, memo, softText } from "./dom.js";
 import { chooseSibling, draftAfterRead, editorPanel } from "./editor.js";
 import { durationLabel } from "./props.js";
-import { fetchExplanation, holds, replicasPanel } from "./replicas.js";
+import { fetchExplanation, holds, replicasPanel, withoutTombstones } from "./replicas.js";
 import { scheduleRender, state } from "./state.js";
 import { typedPanel } from "./typed.js";
 import { Updater } from "./updates.js";
@@ -60,7 +60,7 @@ export class OpenObject {
   /** @type {?import("./replicas.js").Explanation} */
   explanation = null;
   explainedAt = 0;
-  /** @type {?{ok: boolean, text: string}} The outcome of the last write or delete. */
+  /** @type {?import("./dom.js").Outcome} The outcome of the last write or delete. */
   outcome = null;
   /** @type {?import("./editor.js").Draft} */
   draft = null;
@@ -190,14 +190,14 @@ function describeRead() {
 }
 
 /** @type {(explanation: OpenObject["explanation"]) => string} */
-const versionsOf = (explanation) => explanation.live.filter((version) => !version.deleted).map((version) => version.vtag).sort().join();
+const versionsOf = (explanation) => withoutTombstones(explanation.live).map((version) => version.vtag).sort().join();
 
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
   if (!explanation || !isConclusive(read)) return false;
   if (object.dataType) return !object.isSending && !!read.before && versionsOf(read.before) !== versionsOf(explanation);
-  const visible = (read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live).filter((version) => !version.deleted);
+  const visible = withoutTombstones(read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live);
   const shown = visible.filter(({ vtag }) => read.values.some((value) => value.tag.startsWith(vtag)));
   // A read returns only one of several identical siblings, and it cannot have missed a version that every owner had.
   const owners = read.before?.owners.filter((owner) => !owner.error) ?? [];

@@ -3,7 +3,7 @@
 import { curlCommand, describeFailure, errorMessage, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
-import { button, commandBox, definitions, dropdown, errorText, h, section, softText, textField } from "./dom.js";
+import { button, commandBox, definitions, dropdown, errorText, h, outcomeText, section, softText, textField } from "./dom.js";
 import { escapeInvisible } from "./format.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
 
@@ -56,7 +56,7 @@ export const durationLabel = (duration) => /[1-9]/.test(duration) ? String(durat
 /** @type {(props: Object<string, any>) => boolean} */
 export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wins;
 
-/** @returns {?Object<string, any>} The properties that propsView has last shown, or null while they are loading. */
+/** @returns {?Object<string, any>} The properties that propsView has last shown, or nothing while they are loading. */
 export const currentProps = () => panel.props;
 
 const DEFAULT_MAX_VALUE_BYTES = 1 << 20;
@@ -70,31 +70,28 @@ function valueOf(props, name) {
 /** The properties are reloaded after this many milliseconds, because other clients can change them. */
 const RELOAD_INTERVAL = 4000;
 
-/** The state of the panel. message reports the last change, and lastCommand is the curl command for that change. */
-const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadError: "", notFound: false, ok: true, lastCommand: null };
+/**
+ * The state of the panel for one path. outcome reports the last change, and command is the curl command for that change.
+ * @type {{path: string, props?: object, loadedAt: number, busy?: boolean, outcome?: import("./dom.js").Outcome, loadError?: string, notFound?: boolean, command?: string}}
+ */
+let panel;
 
-/** @type {(path: string) => Promise<void>} */
-async function loadProps(path) {
-  if (path !== panel.path) Object.assign(panel, { path, props: null, notFound: false, message: "", loadError: "", lastCommand: null });
-  panel.loadedAt = Date.now();
-  const response = await sendRequest("GET", path);
-  if (path !== panel.path) return;
-  const props = parseJSON(response)?.props;
-  Object.assign(panel, { props: props ?? panel.props, notFound: isMissing(response), loadError: props ? "" : `The properties could not be loaded: ${errorMessage(response)}` });
+/** @param {typeof panel} target */
+async function loadProps(target) {
+  target.loadedAt = Date.now();
+  const response = await sendRequest("GET", target.path), props = parseJSON(response)?.props;
+  Object.assign(target, { props: props ?? target.props, notFound: isMissing(response), loadError: props ? "" : `The properties could not be loaded: ${errorMessage(response)}` });
   scheduleRender();
 }
 
-/** @type {(place: Scope, method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
-async function changeProps(place, method, props) {
-  const path = propsPath(place), request = props && jsonRequest(props);
-  Object.assign(panel, { busy: true, message: "", lastCommand: curlCommand(method, path, request) });
+/** @type {(method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
+async function changeProps(method, props) {
+  const target = panel, request = props && jsonRequest(props);
+  Object.assign(target, { busy: true, outcome: null, command: curlCommand(method, target.path, request) });
   scheduleRender();
-  const response = await sendRequest(method, path, request);
-  panel.busy = false;
-  const ok = response.status === 204;
-  if (path === panel.path) await loadProps(path);
-  if (path === panel.path) Object.assign(panel, { message: ok ? "The change has been saved." : describeFailure(response), ok });
-  scheduleRender();
+  const response = await sendRequest(method, target.path, request), ok = response.status === 204;
+  await loadProps(target);
+  Object.assign(target, { busy: false, outcome: { ok, text: ok ? "The change has been saved." : describeFailure(response) } });
 }
 
 /** @type {(value: unknown) => string} */
@@ -121,7 +118,7 @@ async function setProperty(place, name, from, to) {
     title: `Change “${PROPERTIES[name][0]}”?`, place, label: "Change", destructive: !!describeRisk(name, to),
     details: [changeView(name, from, to), `The change applies immediately to ${reach}.`],
   });
-  if (confirmed) await changeProps(place, "PUT", { [name]: to });
+  if (confirmed) await changeProps("PUT", { [name]: to });
   scheduleRender();
 }
 
@@ -139,7 +136,7 @@ async function resetProps(place) {
   const { bodies, error } = await readSettings(panel.path, propsPath({ type: place.type, bucket: "" }));
   if (view !== location.hash) return;
   if (error) {
-    Object.assign(panel, { message: error, ok: false });
+    panel.outcome = { ok: false, text: error };
     return scheduleRender();
   }
   const [{ props }, { props: defaults }] = bodies;
@@ -157,9 +154,9 @@ async function resetProps(place) {
     place.type !== "default" && copied.length > 0 && `${keepsN ? "These" : "Without that option, these"} properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
   ];
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
-  if (removeAll.checked && !keepsN) return changeProps(place, "DELETE");
+  if (removeAll.checked && !keepsN) return changeProps("DELETE");
   const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
-  await changeProps(place, "PUT", { ...Object.fromEntries(values), ...(removeAll.checked && { indexes: null, changes: "default" }) });
+  await changeProps("PUT", { ...Object.fromEntries(values), ...(removeAll.checked && { indexes: null, changes: "default" }) });
 }
 
 /** @type {(place: Scope, name: string) => HTMLElement} */
@@ -188,7 +185,8 @@ function propertyControl(place, name) {
 /** @type {(place: Scope) => HTMLElement} */
 export function propsView(place) {
   const { type, bucket } = place, path = propsPath(place);
-  if (path !== panel.path || (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL)) loadProps(path);
+  if (path !== panel?.path) panel = { path, loadedAt: 0 };
+  if (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL) loadProps(panel);
   const title = bucket ? "Bucket properties" : `Properties of the bucket type ${type}`, dataType = panel.props?.datatype;
   if (panel.notFound && BUILT_IN_TYPES.has(type)) {
     return section("props", title, softText(`The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
@@ -201,8 +199,8 @@ export function propsView(place) {
       ...Object.keys(PROPERTIES).filter(isEditable).map((name) => row(PROPERTIES[name][0], name, propertyControl(place, name))),
       row("Secondary indexes", "indexes", indexNames(panel.props)),
       row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")], "settings"),
-    panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
+    outcomeText(panel.outcome),
     errorText(panel.loadError),
     panel.props && bucket && h("div", { class: "actions" }, button("Reset to defaults…", () => resetProps(place), { disabled: panel.busy })),
-    commandBox(panel.lastCommand || curlCommand("GET", path)));
+    commandBox(panel.command || curlCommand("GET", path)));
 }

@@ -51,6 +51,9 @@ export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) 
   return explanation && { ...explanation, ...mergeReplicas(explanation), n: Math.min(explanation.n, explanation.n_val) };
 }
 
+/** @type {(versions: Version[]) => Version[]} */
+export const withoutTombstones = (versions) => versions.filter((version) => !version.deleted);
+
 /** @type {(owner: Owner, version: Version) => boolean} */
 export const holds = (owner, { vtag }) => !!owner.siblings?.some((held) => held.vtag === vtag);
 
@@ -101,7 +104,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
   if (!ok && perhaps) return { level: "warn", title: `The read might fail: ${shortfall}.`, text: "The read succeeds only if a fallback node has a hint for this key. Otherwise it returns 503." };
   if (!ok) return { level: "bad", title: `The read would fail (503): ${shortfall}.`, text: "Lower R, or allow fallback nodes." };
   const letters = (versions) => formatList(versions.map((version) => version.letter));
-  const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
+  const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = withoutTombstones(live);
   if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
   const result = !values.length ? "find no value (404)" : values.length === 1 ? `return ${letters(values)} (200)`
     : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)} (409)`;
@@ -128,7 +131,7 @@ export function replicaDiagram({ owners, preference, live, partition }, { asked:
     return { name, role, contents, title: `${name} ${description}` };
   });
   return ringDiagram({
-    selected: partition, faded: true, label: `Partition ${partition}: ${nodes.map((node) => node.title).join(", ")}`,
+    selected: partition, label: `Partition ${partition}: ${nodes.map((node) => node.title).join(", ")}`,
     centre: preferenceListMarkers(partition, nodes),
   });
 }

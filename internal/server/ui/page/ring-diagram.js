@@ -19,9 +19,13 @@ const outlineCache = new WeakMap();
 /** @type {(radius: number, angle: number) => string} Returns "x y". Angles are in radians, clockwise from the top. */
 export const polarPoint = (radius, angle) => `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
 
-/** @type {(inner: number, outer: number, start: number, end: number) => string} The SVG path between two radii and two angles. */
-function sectorPath(inner, outer, start, end) {
-  return `M${polarPoint(outer, start)}A${outer} ${outer} 0 ${end - start > Math.PI ? 1 : 0} 1 ${polarPoint(outer, end)}L${polarPoint(inner, end)}A${inner} ${inner} 0 ${end - start > Math.PI ? 1 : 0} 0 ${polarPoint(inner, start)}Z`;
+/** @type {(partition: number) => number} */
+const angleOf = (partition) => partition * 2 * Math.PI / state.ring.owners.length;
+
+/** @type {(inner: number, outer: number, partition: number, gap?: number) => string} The SVG path of a partition between two radii. */
+function sectorPath(inner, outer, partition, gap = 0) {
+  const start = angleOf(partition) + gap, end = angleOf(partition + 1) - gap, isLarge = Number(end - start > Math.PI);
+  return `M${polarPoint(outer, start)}A${outer} ${outer} 0 ${isLarge} 1 ${polarPoint(outer, end)}L${polarPoint(inner, end)}A${inner} ${inner} 0 ${isLarge} 0 ${polarPoint(inner, start)}Z`;
 }
 
 /** @type {(index: number, replicas: number) => number[]} The inner and outer radius of the band for the replica at index. */
@@ -34,11 +38,10 @@ function bandRadii(index, replicas) {
 /** @type {(ring: Ring) => string[][]} For each member and each band, one SVG path with all sectors that the member owns. */
 function memberOutlines(ring) {
   if (outlineCache.has(ring)) return outlineCache.get(ring);
-  const partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions, gap = Math.min(0.008, sectorAngle / 8);
-  const outlines = ring.members.map(() => Array.from({ length: ring.n }, () => ""));
+  const gap = Math.min(0.008, angleOf(1) / 8);
+  const outlines = ring.members.map(() => Array(ring.n).fill(""));
   ring.owners.forEach((owners, partition) => owners.forEach((member, i) => {
-    const [inner, outer] = bandRadii(i, owners.length);
-    outlines[member][i] += sectorPath(inner, outer, partition * sectorAngle + gap, (partition + 1) * sectorAngle - gap);
+    outlines[member][i] += sectorPath(...bandRadii(i, owners.length), partition, gap);
   }));
   outlineCache.set(ring, outlines);
   return outlines;
@@ -51,17 +54,16 @@ function memberOutlines(ring) {
  * @param {number[]} [options.marked] The partitions to mark on the rim.
  * @param {unknown} options.centre The elements inside the ring.
  * @param {string} options.label
- * @param {(partition: ?number) => void} [options.onHover] Makes the ring respond to the pointer and the arrow keys.
- * @param {boolean} [options.faded] Whether the ring is only a background for the centre.
+ * @param {(partition: ?number) => void} [options.onHover] Makes the ring respond to the pointer and the arrow keys. Otherwise it is faded.
  * @returns {SVGElement}
  */
-export function ringDiagram({ highlighted, selected, marked, centre, label, onHover, faded }) {
-  const { ring } = state, partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions;
+export function ringDiagram({ highlighted, selected, marked, centre, label, onHover }) {
+  const { ring } = state, partitions = ring.owners.length;
   const partitionAt = (event) => {
     const box = event.currentTarget.getBoundingClientRect();
     const x = (event.clientX - box.left) / box.width - .5, y = (event.clientY - box.top) / box.height - .5, r = Math.hypot(x, y);
     if (r < .32 || r > .5) return null;
-    return Math.floor(((Math.atan2(x, -y) + 2 * Math.PI) % (2 * Math.PI)) / sectorAngle);
+    return Math.floor(((Math.atan2(x, -y) + 2 * Math.PI) % (2 * Math.PI)) / angleOf(1));
   };
   const hover = (partition) => { lastHovered = partition; onHover(partition); };
   const interactive = onHover && {
@@ -75,15 +77,15 @@ export function ringDiagram({ highlighted, selected, marked, centre, label, onHo
       hover(event.key === "Escape" ? null : ((lastHovered ?? -1) + step + partitions) % partitions);
     },
   };
-  return svg("svg", { viewBox: "-214 -214 428 428", class: "ring-diagram" + (faded ? " faded" : ring.members.every(isUp) ? "" : " outage"), "aria-label": label, role: "img", ...interactive },
+  return svg("svg", { viewBox: "-214 -214 428 428", class: "ring-diagram" + (!onHover ? " faded" : ring.members.every(isUp) ? "" : " outage"), "aria-label": label, role: "img", ...interactive },
     // The ring can have thousands of sectors, so they are not rebuilt when the pointer moves.
     memo([ring, highlighted, ring.members.map(isUp).join()], () => svg("g", {}, memberOutlines(ring).map((bands, m) => {
       const name = ring.members[m];
       return svg("g", { class: `${colourClass(name)}${isUp(name) ? "" : " unavailable"}${highlighted && highlighted !== name ? " dim" : ""}` },
         bands.map((d, i) => d && svg("path", { d, class: i ? "replica" : "first" })));
     }))),
-    marked?.length ? svg("path", { class: "marks", d: marked.map((partition) => sectorPath(OUTER_RADIUS + 4, OUTER_RADIUS + 9, partition * sectorAngle, (partition + 1) * sectorAngle)).join("") }) : null,
-    selected != null && svg("path", { class: "selected", d: sectorPath(INNER_RADIUS + 4, OUTER_RADIUS + 3, selected * sectorAngle, (selected + 1) * sectorAngle) }),
+    marked?.length ? svg("path", { class: "marks", d: marked.map((partition) => sectorPath(OUTER_RADIUS + 4, OUTER_RADIUS + 9, partition)).join("") }) : null,
+    selected != null && svg("path", { class: "selected", d: sectorPath(INNER_RADIUS + 4, OUTER_RADIUS + 3, selected) }),
     centre);
 }
 
@@ -97,27 +99,35 @@ export function centreText(lines) {
   let y = -total / 2;
   return lines.map(([text, style]) => {
     y += height[style];
-    return svg("text", { class: `centre ${style}`, "text-anchor": "middle", y: (y - height[style] * .24).toFixed(1) }, text);
+    return svg("text", { class: `centre ${style}`, y: (y - height[style] * .24).toFixed(1) }, text);
   });
 }
 
 /**
+ * @typedef {{name: string, title?: string, contents?: string, role: string}} Circle contents labels the versions that the node stores.
+ *   role is "contacted", "fallback", "unavailable", "idle" (an owner that is not contacted) or "other".
+ */
+
+/** @type {(node: Circle, position: string | number[], r: number) => SVGElement} */
+export const nodeCircle = ({ name, title, contents, role }, position, r) =>
+  svg("g", { class: `node-circle ${role} ${colourClass(name)}`, transform: `translate(${position})` },
+    svg("circle", { r }),
+    svg("text", { y: contents ? -1 : 5 }, shortName(name)),
+    contents && svg("text", { y: 14, class: "tag" }, contents),
+    svg("title", {}, title));
+
+/**
  * Draws a circle for each node in a key's preference list, with a line to the key's partition.
  * @param {number} partition
- * @param {{name: string, title: string, contents: string, role: string}[]} nodes contents labels the versions that the node stores.
- *   role is "contacted", "fallback", "unavailable", "idle" (an owner that is not contacted) or "other".
+ * @param {Circle[]} nodes
  * @returns {unknown[]}
  */
 export function preferenceListMarkers(partition, nodes) {
-  const start = (partition + .5) * 2 * Math.PI / state.ring.owners.length, radius = INNER_RADIUS - 42;
+  const start = angleOf(partition + .5), radius = INNER_RADIUS - 42;
   const angles = nodes.map((_, i) => start + (i + .5) * 2 * Math.PI / nodes.length);
   const from = polarPoint(INNER_RADIUS + 4, start);
   return [
     nodes.map((node, i) => node.role !== "other" && svg("path", { class: `link ${node.role} ${colourClass(node.name)}`, d: `M${from}Q${polarPoint(radius * .62, start)} ${polarPoint(radius, angles[i])}` })),
-    nodes.map((node, i) => svg("g", { class: `node-circle ${node.role} ${colourClass(node.name)}`, transform: `translate(${polarPoint(radius, angles[i])})` },
-      svg("circle", { r: 25 }),
-      svg("text", { "text-anchor": "middle", y: node.contents ? -1 : 5 }, shortName(node.name)),
-      node.contents && svg("text", { "text-anchor": "middle", y: 14, class: "tag" }, node.contents),
-      svg("title", {}, node.title))),
+    nodes.map((node, i) => nodeCircle(node, polarPoint(radius, angles[i]), 25)),
   ];
 }

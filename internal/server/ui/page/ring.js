@@ -68,12 +68,11 @@ function nodeMarkers(highlighted) {
   const shown = all.length <= MAX_MARKERS ? all : all.filter((node) => node.level !== "good").slice(0, MAX_MARKERS);
   return svg("g", {}, shown.map(({ name, label, level }, i) => {
     const angle = i * 2 * Math.PI / shown.length, radius = INNER_RADIUS - 32;
-    const position = `translate(${polarPoint(radius, angle)})`;
-    return svg("g", { class: `marker ${level} ${colourClass(name)}${name === highlighted ? " picked" : ""}`, transform: position },
+    return svg("g", { class: `marker ${level} ${colourClass(name)}${name === highlighted ? " picked" : ""}`, transform: `translate(${polarPoint(radius, angle)})` },
       svg("title", {}, `${name} is ${label}`),
       svg("circle", { r: 22 }),
-      svg("text", { "text-anchor": "middle", y: 5, class: name.length > 3 && "long" }, shortName(name)),
+      svg("text", { y: 5, class: name.length > 3 && "long" }, shortName(name)),
       level === "bad" && svg("g", { class: "cross", transform: "translate(17 -17)" }, svg("circle", { r: 11 }), svg("path", { d: "M-4.500-4.500l9 9m0-9l-9 9" })),
-      (level === "busy" || level === "warn") && svg("text", { class: "note", "text-anchor": "middle", y: Math.cos(angle) < -.5 ? -28 : 37 }, label.split(" ")[0]));
+      (level === "busy" || level === "warn") && svg("text", { class: "note", y: Math.cos(angle) < -.5 ? -28 : 37 }, label.split(" ")[0]));
   }));
 }

@@ -2,10 +2,11 @@
 
 import { curlCommand, describeFailure, describeReceipt, isMissing, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { button, checkbox, commandBox, h, section, softText, textField } from "./dom.js";
+import { button, checkbox, commandBox, h, outcomeText, section, textField } from "./dom.js";
 import { DELETE_QUESTION, contextHeader, quorumFields, withQuorums } from "./editor.js";
 import { forecastUpdate, forecastView } from "./expiry.js";
 import { scheduleRender } from "./state.js";
+import { hexBytes } from "./values.js";
 
 /**
  * @typedef {import("./object.js").OpenObject} OpenObject
@@ -14,7 +15,7 @@ import { scheduleRender } from "./state.js";
  */
 
 /** @returns {string} A page that is served without TLS cannot use crypto.randomUUID. */
-const newRequestID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+const newRequestID = () => hexBytes(crypto.getRandomValues(new Uint8Array(16)), "");
 
 /** @type {(update: Update) => Request} */
 const nextAttempt = ({ request, id, attempts }) =>
@@ -108,7 +109,7 @@ export class Updater {
     const { outcome, isSending } = this.object;
     const abandon = () => { this.#unfinished = null; this.object.outcome = null; this.object.load(); };
     return h("div", { class: "outcome", role: "status" },
-      isSending ? softText("Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
+      outcomeText(outcome, isSending),
       this.isBlocked && [h("p", {}, "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
         h("div", { class: "actions" }, button("Retry", () => this.#attempt(), { class: "main" }), button("Do not retry", abandon))]);
   }

@@ -25,8 +25,8 @@ const isEncoded = (value) => !!value.encoding && !value.stored;
 /** @type {(value: Value) => ?string} Returns null for a binary value. */
 export const textOf = (value) => isEncoded(value) ? null : decodeText(value.data, value.type);
 
-/** @type {(data: Uint8Array) => string} */
-export const hexBytes = (data) => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+/** @type {(data: Uint8Array, separator?: string) => string} */
+export const hexBytes = (data, separator = " ") => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(separator);
 
 /** @type {(data: Uint8Array) => string} */
 function hexDump(data) {
