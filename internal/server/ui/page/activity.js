@@ -43,13 +43,13 @@ export function rebalancingPanel(change) {
     .map((verb) => `${formatSubject(change[verb])} ${verb}`);
   if (change.replication) moves.push(`replication is changing to N=${change.replication.n}${change.replication.per_zone ? " per zone" : ""}`);
   const current = Object.keys(STAGES).indexOf(stage), hasProgress = left != null && copies > 0;
-  return h("section", { class: "rebalancing" },
-    h("div", { class: "bar" },
-      h("h2", {}, paused ? "Rebalancing is paused" : "Rebalancing", moves.length > 0 && `: ${moves.join(", and ")}`),
-      h("ol", { class: "stages" }, Object.values(STAGES).map((name, i) => h("li", { class: i < current && "past", "aria-current": i === current && "step" }, name)))),
+  return h("section.rebalancing",
+    h("div.bar",
+      h("h2", paused ? "Rebalancing is paused" : "Rebalancing", moves.length > 0 && `: ${moves.join(", and ")}`),
+      h("ol.stages", Object.values(STAGES).map((name, i) => h("li", { class: i < current && "past", "aria-current": i === current && "step" }, name)))),
     hasProgress && progressBar("Rebalancing", copies - left, copies),
-    h("div", { class: "bar" },
-      h("p", {}, hasProgress ? `${formatCount(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}` : waits),
+    h("div.bar",
+      h("p", hasProgress ? `${formatCount(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}` : waits),
       softText(`Throttle: ${operatorLimit()}`)));
 }
 
@@ -124,9 +124,9 @@ export function repairPanel(node) {
   const reports = currentReports().filter(({ name }) => !node || name === node);
   const tasks = [...(node ? [] : hintTasks()), ...repairTasks(reports), ...antiEntropyTasks(reports)];
   return section(null, "Repair",
-    h("ul", { class: "tasks" },
-      tasks.map(({ name, text, done, total }) => h("li", { "data-key": name }, h("span", {}, name), h("small", {}, text), total && progressBar(name, done, total))),
-      h("li", { class: "throttle", "data-key": "throttle" }, h("span", {}, `Throttle: ${operatorLimit()}`), h("small", {}, throttleDetail(reports)))));
+    h("ul.tasks",
+      tasks.map(({ name, text, done, total }) => h("li", { "data-key": name }, h("span", name), h("small", text), total && progressBar(name, done, total))),
+      h("li.throttle", { "data-key": "throttle" }, h("span", `Throttle: ${operatorLimit()}`), h("small", throttleDetail(reports)))));
 }
 
 /**
@@ -137,7 +137,7 @@ export function repairPanel(node) {
 export function eventList(node) {
   const events = state.events.filter((event) => !node || event.node === node).slice(-MAX_EVENTS).reverse();
   return section(null, "Events",
-    events.length ? h("ol", { class: "events" }, events.map((event) =>
-      h("li", {}, h("time", {}, formatTime(event.t)), swatch(event.node), `${event.node} ${event.text}`)))
+    events.length ? h("ol.events", events.map((event) =>
+      h("li", h("time", formatTime(event.t)), swatch(event.node), `${event.node} ${event.text}`)))
       : softText("There were no events in the last 15 minutes."));
 }

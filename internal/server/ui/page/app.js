@@ -35,17 +35,17 @@ function render() {
   const health = assessHealth();
   const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.signInRequired && (id !== "lab" || state.chaos || isLocal));
   patchChildren(document.getElementById("top"),
-    h("a", { class: "brand", href: "#/" }, h("img", { src: "mark.svg", alt: "", width: 22 }), h("span", {}, "Cartwheel")),
+    h("a.brand", { href: "#/" }, h("img", { src: "mark.svg", alt: "", width: 22 }), h("span", "Cartwheel")),
     h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", {
       href: tabLink(id),
       "aria-current": (state.view === "node" ? "cluster" : state.view) === id && "page" }, name))),
-    state.view !== "cluster" && !session.signInRequired && h("a", { class: `pill ${health.level}`, href: "#/" }, h("i", { class: "mark" }), health.short),
-    h("span", { class: "source" }, session.signInRequired ? "" : state.rateLimited ? "Rate limited, retrying"
+    state.view !== "cluster" && !session.signInRequired && h("a.pill", { class: health.level, href: "#/" }, h("i.mark"), health.short),
+    h("span.source", session.signInRequired ? "" : state.rateLimited ? "Rate limited, retrying"
       : state.disconnectedSince ? `No response for ${formatDuration((Date.now() - state.disconnectedSince) / 1000)}`
         : state.cluster ? `Connected to ${state.cluster.node}` : "Connecting…"),
     !!session.token && button("Sign out", signOut, { class: "quiet" }),
     button("", toggleTheme, { class: "quiet theme", "aria-label": "Switch between the light and dark theme" }));
-  patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p", { class: "notice warn" }, text)));
+  patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p.notice.warn", text)));
   patchChildren(document.getElementById("main"), session.signInRequired ? signInView(() => { applyRoute(); poll(); })
     : state.cluster || state.disconnectedSince ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](health)
       : softText("Connecting to the node…"));

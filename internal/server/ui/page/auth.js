@@ -46,12 +46,12 @@ export function signInView(afterSubmit) {
     afterSubmit();
   }
   return form({ class: "sign-in" }, signIn,
-    h("h1", {}, "Sign in with a token"),
-    softText("This cluster requires authentication. The initial admin token is in the file ", h("code", {}, "admin.token"), ". To create more tokens, run ", h("code", {}, "cartwheel token add"), "."),
+    h("h1", "Sign in with a token"),
+    softText("This cluster requires authentication. The initial admin token is in the file ", h("code", "admin.token"), ". To create more tokens, run ", h("code", "cartwheel token add"), "."),
     isSecureContext ? [
-      h("label", {}, "Token", h("input", { name: "token", type: "password", required: true, autofocus: true, autocomplete: "off" })),
+      h("label", "Token", h("input", { name: "token", type: "password", required: true, autofocus: true, autocomplete: "off" })),
       errorText(session.error),
-      h("button", { class: "main" }, "Sign in"),
-      h("small", {}, "The token is stored in this browser tab until you close the tab or sign out."),
+      h("button.main", "Sign in"),
+      h("small", "The token is stored in this browser tab until you close the tab or sign out."),
     ] : errorText("This connection is not encrypted, so your token could be intercepted. Open the console over HTTPS to sign in."));
 }

@@ -86,7 +86,7 @@ function bucketRow(entry) {
     attributes: { "data-key": entry.encoded },
     cells: [
       entryName(entry, { type: bucketType }),
-      h("bdi", {}, escapeInvisible(bucketType)),
+      h("bdi", escapeInvisible(bucketType)),
       ...(props ? [`${props.n_val} / ${props.r} / ${props.w}`, describeConcurrentWrites(props), durationLabel(props.ttl) || "None"] : [unknown, unknown, unknown]),
       keys?.view("Count", formatCount) ?? unknown,
     ],
@@ -95,11 +95,11 @@ function bucketRow(entry) {
 
 /** @returns {HTMLElement} */
 export function bucketsView() {
-  const typeSelect = h("label", { class: "inline" }, "Bucket type",
+  const typeSelect = h("label.inline", "Bucket type",
     dropdown({}, types, type, (name) => { location.hash = dataLink(name); }, (name) => name === "default" ? "All types" : name));
   return h("div", { class: type !== "default" && "with-side" },
-    h("section", { class: "listing" },
-      h("div", { class: "bar" }, listing.toolbar(), types.length > 1 && typeSelect),
+    h("section.listing",
+      h("div.bar", listing.toolbar(), types.length > 1 && typeSelect),
       listing.errorsView(),
       listing.entries?.length > 0 && table("buckets", COLUMNS, listing.entries.map(bucketRow)),
       listing.footer("There are no buckets yet. A bucket appears when you write its first key, which you can do with the form above.")),

@@ -53,7 +53,7 @@ export function causalityPanel(explanation, lastWriteWins) {
   const { live } = explanation, { rows, positions, bottom } = layoutRows(explanation);
   const next = [NEXT_X, (TOP + bottom - ROW_HEIGHT) / 2], edges = [];
   const addEdge = (from, to, style = "") => from && to &&
-    edges.push(svg("path", { class: `edge ${style}`, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
+    edges.push(svg("path.edge", { class: style, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
   const latestSuperseded = rows.flatMap((row) => row.superseded.slice(0, 1)).map(dotId);
   for (const { dot } of live) {
     const position = positions.get(dotId(dot)), ancestors = live.length === 1 && !lastWriteWins ? latestSuperseded : [];
@@ -61,19 +61,19 @@ export function causalityPanel(explanation, lastWriteWins) {
     addEdge(next, position, "next");
   }
   const drawRow = ({ y, name, current, superseded, hidden }) => [
-    svg("text", { x: 0, y: y + 4, class: "lane" }, name),
-    hidden > 0 && svg("text", { x: SUPERSEDED_X - superseded.length * STEP + 10, y: y + 4, "text-anchor": "end", class: "axis" }, `${hidden} more`),
-    superseded.map((dot) => svg("circle", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: `superseded ${colourClass(name)}` }, svg("title", {}, `Write ${dot.counter} on ${name} (superseded)`))),
+    svg("text.lane", { x: 0, y: y + 4 }, name),
+    hidden > 0 && svg("text.axis", { x: SUPERSEDED_X - superseded.length * STEP + 10, y: y + 4, "text-anchor": "end" }, `${hidden} more`),
+    superseded.map((dot) => svg("circle.superseded", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: colourClass(name) }, svg("title", `Write ${dot.counter} on ${name} (superseded)`))),
     current.map(({ dot, deleted, letter }) => {
       const [cx, cy] = positions.get(dotId(dot));
-      return svg("g", { class: `dot ${colourClass(name)}` }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5 }, deleted ? "×" : letter));
+      return svg("g.dot", { class: colourClass(name) }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5 }, deleted ? "×" : letter));
     }),
   ];
   const text = summaryText(live, lastWriteWins);
   return section("causality", "Causal history", softText(text),
-    svg("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} Your write would supersede the current versions.` },
+    svg("svg.graph", { viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} Your write would supersede the current versions.` },
       [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
-        .map(([label, x, anchor]) => svg("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
-      edges, rows.map(drawRow), svg("circle", { cx: next[0], cy: next[1], r: 12, class: "next-write" })),
-    softText(h("small", {}, "A line connects a write to the versions that it supersedes.")));
+        .map(([label, x, anchor]) => svg("text.axis", { x, y: 14, "text-anchor": anchor }, label)),
+      edges, rows.map(drawRow), svg("circle.next-write", { cx: next[0], cy: next[1], r: 12 })),
+    softText(h("small", "A line connects a write to the versions that it supersedes.")));
 }

@@ -138,8 +138,8 @@ export function changesView(place) {
     attributes: { "data-key": number },
     cells: [entryName(entryOf(key), place), text, formatTime(time / 1000)],
   });
-  return h("section", { class: "listing live", "data-key": path },
-    h("div", { class: "bar" }, h("h2", {}, "Live changes"), button(label, onclick)),
+  return h("section.listing.live", { "data-key": path },
+    h("div.bar", h("h2", "Live changes"), button(label, onclick)),
     isOff ? statusText("The change feed of this bucket is off.")
       : error ? errorText(error) : !!running && statusText(status),
     total > 0 && table("changes", ["Key", "Change", "Received"], changes.map(row)),

@@ -30,8 +30,8 @@ export function clusterView(health) {
     riskWarning("unstable", ["crashes", "flaps"]),
     riskWarning("unpatched", ["uncorrected"]),
     state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
-    h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
-      h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
+    h("div.ring-layout", ringPanel(state.highlightedMember), memo([state.pollCount], () =>
+      h("div.stack", nodesTable(), h("div.pair", repairPanel(), eventList())))),
     memo([state.pollCount, state.chartSpan, state.chartCursor], chartsPanel),
   ];
 }
@@ -43,7 +43,7 @@ export function clusterView(health) {
  */
 function riskWarning(className, kinds) {
   const risks = (state.cluster.risks ?? []).filter(({ kind }) => kinds.includes(kind));
-  return risks.length > 0 && h("section", { class: `notice ${className}` }, risks.map(reasonOf).map(reasonLine));
+  return risks.length > 0 && h("section.notice", { class: className }, risks.map(reasonOf).map(reasonLine));
 }
 
 /** @returns {HTMLElement} */
@@ -54,7 +54,7 @@ function nodesTable() {
 }
 
 /** @type {(main: unknown, detail: unknown) => unknown[]} A cell with a second line in small print. */
-const twoLines = (main, detail) => [main, detail ? h("small", {}, detail) : null];
+const twoLines = (main, detail) => [main, detail ? h("small", detail) : null];
 
 /**
  * @param {import("./members.js").Member} member
@@ -67,18 +67,18 @@ function memberRow(member, hints) {
   const hintOwners = (report.repair?.hints || []).filter((hint) => hint.count).map((hint) => hint.owner);
   const hintDetail = hintOwners.length ? `for ${hintOwners.length > 2 ? `${hintOwners.length} nodes` : formatList(hintOwners)}` : hints.has(name) && `${formatCount(hints.get(name))} to receive`;
   const highlight = () => setState({ highlightedMember: name }), unhighlight = () => setState({ highlightedMember: null });
-  const link = h("a", { class: "node-name", href: nodeLink(name), onfocus: highlight, onblur: unhighlight }, swatch(name, up), name);
+  const link = h("a.node-name", { href: nodeLink(name), onfocus: highlight, onblur: unhighlight }, swatch(name, up), name);
   return {
     attributes: { "data-key": name, class: !up && "down", onpointerenter: highlight, onpointerleave: unhighlight },
     cells: [
-      [link, member.zone ? h("span", { class: "zone" }, member.zone) : null, h("small", {}, member.http)],
+      [link, member.zone ? h("span.zone", member.zone) : null, h("small", member.http)],
       twoLines(stateBadge(stateOf(member)), up ? report.started && `uptime ${formatDuration(state.now - report.started)}` : report.seen && `seen ${formatDuration(state.now - report.seen)} ago`),
       twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "replica")),
       formatCount(report.keys),
       twoLines(formatBytes(report.data_bytes), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
       twoLines(formatCount(report.repair?.hints_pending), hintDetail),
       hasLatency ? twoLines(`p50 ${formatMillis(sample[4])}`, `p99 ${formatMillis(sample[5])}`) : "–",
-      h("span", { class: "version", title: versionOf(name) }, versionOf(name)),
+      h("span.version", { title: versionOf(name) }, versionOf(name)),
     ],
   };
 }
@@ -93,7 +93,7 @@ function stagedRow({ name, http, replaces, needs }) {
   return {
     attributes: { "data-key": needs === "replace" || replaces === name ? `new ${name}` : name },
     cells: [
-      twoLines(h("span", { class: "node-name" }, h("i", { class: "swatch unavailable" }), name), http),
+      twoLines(h("span.node-name", h("i.swatch.unavailable"), name), http),
       twoLines(stateBadge({ label: "waiting to join", level: "busy" }), detail),
       ...COLUMNS.slice(2).map(() => "–"),
     ],

@@ -17,7 +17,7 @@ import { formatName } from "./format.js";
 /** @type {(place: Question["place"]) => HTMLElement} */
 function placeView({ type, bucket, key }) {
   const names = [["Bucket type", type !== "default" && type], ["Bucket", bucket], ["Key", key]].filter(([, name]) => name);
-  return definitions(names.map(([label, name]) => [label, h("bdi", {}, formatName(name))]));
+  return definitions(names.map(([label, name]) => [label, h("bdi", formatName(name))]));
 }
 
 /** @type {(question: Question) => Promise<boolean>} Returns false if the user cancels or leaves the view, or if another dialog is open. */
@@ -27,10 +27,10 @@ export async function confirmAction({ title, place, details, label, destructive,
   // The button may appear under the pointer, so the second click of a double click must not confirm.
   const accept = (/** @type {MouseEvent} */ event) => { if (event.detail < 2) dialog.close("confirmed"); };
   const dialog = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-label": title },
-    h("h2", {}, title), placeView(place),
-    details.filter(Boolean).map((detail) => h("p", {}, detail)),
+    h("h2", title), placeView(place),
+    details.filter(Boolean).map((detail) => h("p", detail)),
     command && commandBox(command),
-    h("div", { class: "actions" },
+    h("div.actions",
       button("Cancel", cancel, { autofocus: true }),
       button(label, accept, { class: destructive ? "danger" : "main" }))));
   document.body.append(dialog);

@@ -35,7 +35,7 @@ export function openData(bucket = "", key = "", type = "default") {
 /** @returns {HTMLElement} */
 export function dataView() {
   const content = !isAddressable() ? shellAdvice() : place.key ? objectView() : place.bucket ? keysView() : bucketsView();
-  return h("div", { class: "data" }, h("div", { class: "heading bar" }, breadcrumbs(), h("div", { class: "actions" }, !!state.chaos && coordinatorField(), openForm())), content);
+  return h("div.data", h("div.heading.bar", breadcrumbs(), h("div.actions", !!state.chaos && coordinatorField(), openForm())), content);
 }
 
 /** @returns {HTMLElement} Chooses the node that gets the requests of this view, so that the user can work on each side of a network partition. */
@@ -46,22 +46,22 @@ function coordinatorField() {
     else openData(place.bucket, place.key, place.type);
   }
   const names = ["", ...state.chaos.nodes.map((node) => node.name)];
-  return h("label", { class: "inline" }, "Coordinator", dropdown({ name: "coordinator" }, names, state.coordinator, choose, (name) => name || "Any node"));
+  return h("label.inline", "Coordinator", dropdown({ name: "coordinator" }, names, state.coordinator, choose, (name) => name || "Any node"));
 }
 
 /** @returns {HTMLElement} */
 function breadcrumbs() {
   const { type, bucket, key } = place;
   const steps = [["Buckets", "#/data"], [type !== "default" && `Type ${type}`, dataLink(type)], [bucket, dataLink(type, bucket)], [key]].filter(([name]) => name);
-  return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, formatName(name))
-    : [h("a", { href }, h("bdi", {}, formatName(name))), h("span", { class: "separator" }, " / ")]));
+  return h("h1", steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", formatName(name))
+    : [h("a", { href }, h("bdi", formatName(name))), h("span.separator", " / ")]));
 }
 
 /** @returns {HTMLElement} The form that opens a bucket or key by name. The key does not have to exist. */
 function openForm() {
   const open = ({ bucket, key }) => { location.hash = dataLink(place.type, bucket.value, key.value); };
   return form({ class: "open-key", "data-key": dataLink(place.type, place.bucket, place.key) }, open,
-    inlineField("bucket", "Bucket", { value: place.bucket, required: true }), inlineField("key", "Key", { value: place.key }), h("button", {}, "Open or create"));
+    inlineField("bucket", "Bucket", { value: place.bucket, required: true }), inlineField("key", "Key", { value: place.key }), h("button", "Open or create"));
 }
 
 /** @returns {HTMLElement} The shell command for a bucket or key that a browser cannot request. */
@@ -70,7 +70,7 @@ function shellAdvice() {
   const flags = [...(place.type === "default" ? [] : ["--type", place.type]), "--endpoint", location.origin];
   // Without "--", a name that starts with a dash would be read as a flag.
   const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
-  return h("section", { class: "stack" },
+  return h("section.stack",
     softText("The console cannot open a type, bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
     commandBox(words.map(shellQuote).join(" ")));
 }

@@ -188,7 +188,7 @@ function writeQuestion(object, { note, forecast, command }) {
       // The JSON form of siblings has U+FFFD, whose bytes these are, in place of invalid UTF-8.
       sourcesOf(object).some(({ meta }) => meta.join().includes("\xef\xbf\xbd")) && "Bytes of the metadata that are not valid UTF-8 become U+FFFD.",
       draft.isChosen && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",
-      hasNewValue && h("b", {}, "The key has been written since you began to edit, and your text may lack that change."),
+      hasNewValue && h("b", "The key has been written since you began to edit, and your text may lack that change."),
       note,
       forecast.text,
     ],
@@ -255,8 +255,8 @@ function describeConflict(response) {
 /** @type {(object: OpenObject) => unknown} The textarea, or a note on what will be written instead. */
 function valueField(object) {
   const { draft } = object, { file } = draft;
-  if (file) return h("p", {}, `The new value is the file “${formatName(file.name)}” (${formatBytes(file.size)}).`);
-  if (draft.notEditable) return h("p", {}, `This value is ${draft.notEditable} and cannot be edited as text.${draft.source ? " A write keeps its bytes, unless you choose a file." : ""}`);
+  if (file) return h("p", `The new value is the file “${formatName(file.name)}” (${formatBytes(file.size)}).`);
+  if (draft.notEditable) return h("p", `This value is ${draft.notEditable} and cannot be edited as text.${draft.source ? " A write keeps its bytes, unless you choose a file." : ""}`);
   const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
   const oninput = ({ currentTarget }) => editDraft(object, draft, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text) });
   return memo([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
@@ -270,15 +270,15 @@ function fileField(object) {
     const needsType = !read.values.length && draft.type === guessType(draft.file);
     editDraft(object, draft, { file, ...(needsType && { type: guessType(file) }) });
   }
-  return h("label", {}, "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
+  return h("label", "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
 }
 
 /** @type {(object: OpenObject) => HTMLElement} */
 function optionFields(object) {
   const { draft } = object;
-  const input = (label, name, placeholder) => h("label", {}, label, textField({
+  const input = (label, name, placeholder) => h("label", label, textField({
     name, "data-key": draft.id, value: draft[name], placeholder, oninput: (event) => editDraft(object, draft, { [name]: event.currentTarget.value }) }));
-  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(object));
+  return h("div.options", input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(object));
 }
 
 /** @type {(object: OpenObject) => HTMLElement[]} */
@@ -299,7 +299,7 @@ export function quorumFields({ explanation, read }) {
 function actionButtons(object, canWrite) {
   const { draft, outcome, place, isSending, read: { values } } = object;
   const action = (label, run, style, disabled) => button(label, () => keepFocusNearby(run), { class: style, disabled: disabled || isSending });
-  return h("div", { class: "actions" },
+  return h("div.actions",
     action(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
     values.length > 0 && action("Delete…", () => deleteKey(object)),
     !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
@@ -312,7 +312,7 @@ function actionButtons(object, canWrite) {
 export function editorPanel(object) {
   const { values, headers, receipt } = object.read, draft = currentDraft(object);
   const title = values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value";
-  if (draft.needsChoice) return section("editor", title, h("p", {}, draft.origin), actionButtons(object, false));
+  if (draft.needsChoice) return section("editor", title, h("p", draft.origin), actionButtons(object, false));
 
   const { note, error, forecast, command, isValid } = planWrite(object);
   const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."

@@ -57,4 +57,4 @@ export function forecastWrite(choice, isLease) {
 }
 
 /** @type {(forecast: Forecast) => unknown} */
-export const forecastView = ({ text, isError }) => !!text && h("p", { class: `forecast ${isError ? "error" : "soft"}` }, text);
+export const forecastView = ({ text, isError }) => !!text && h("p.forecast", { class: isError ? "error" : "soft" }, text);

@@ -105,8 +105,8 @@ function headline(findings) {
 }
 
 /** @type {(reason: Reason) => HTMLElement} */
-export const reasonLine = ({ text, advice }) => h("p", {}, text, advice && [" ", h("strong", {}, advice)]);
+export const reasonLine = ({ text, advice }) => h("p", text, advice && [" ", h("strong", advice)]);
 
 /** @type {(health: Health) => HTMLElement} */
-export const healthBanner = (health) => h("section", { class: `health ${health.level}` },
-  h("h1", {}, h("i", { class: "mark" }), health.title), health.reasons.map(reasonLine));
+export const healthBanner = (health) => h("section.health", { class: health.level },
+  h("h1", h("i.mark"), health.title), health.reasons.map(reasonLine));

@@ -55,11 +55,11 @@ function queryIndex({ index, from, to }) {
 /** @type {(place: Place) => unknown[]} */
 function hitsView(place) {
   const { query, url, hits, next, error } = panel.page;
-  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), place), h("bdi", {}, formatName(entryOf(term).name ?? term))] });
+  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), place), h("bdi", formatName(entryOf(term).name ?? term))] });
   return [
     error ? errorText(error) : hits?.length ? table("hits", ["Key", "Term"], hits.map(row))
       : statusText(hits ? "No further keys match." : "Loading…"),
-    !!next && h("div", { class: "actions" }, button("Next hits", () => loadHits(query, next))),
+    !!next && h("div.actions", button("Next hits", () => loadHits(query, next))),
     url && commandBox(curlCommand("GET", url)),
   ];
 }
@@ -101,13 +101,13 @@ async function addIndex(place, inputs) {
 /** @type {(place: Place) => HTMLElement} */
 function addIndexForm(place) {
   /** @type {(label: string, attributes: import("./dom.js").Attributes) => HTMLElement} */
-  const field = (label, attributes) => h("label", {}, label, textField({ required: true, ...attributes }));
-  return h("details", {}, h("summary", {}, "Add an index"),
+  const field = (label, attributes) => h("label", label, textField({ required: true, ...attributes }));
+  return h("details", h("summary", "Add an index"),
     form({ class: "actions" }, (inputs) => addIndex(place, inputs),
       field("Name", { name: "field", placeholder: "email_bin", pattern: ".+_(bin|int|num)" }),
       field("JSON Pointer of the field", { name: "pointer", placeholder: "/email", pattern: "/.*", title: "A JSON Pointer starts with a slash." }),
       h("button", { disabled: panel.isAdding }, "Add index…")),
-    h("small", {}, "The name ends in _bin for strings, _int for integers, or _num for all numbers."),
+    h("small", "The name ends in _bin for strings, _int for integers, or _num for all numbers."),
     errorText(panel.addError));
 }
 
@@ -117,14 +117,14 @@ export function indexesView(place) {
   if (path !== panel?.path) panel = { path, indexes: {}, reloadAt: 0 };
   if (Date.now() > panel.reloadAt) loadIndexes(panel);
   const indexes = Object.entries(panel.indexes);
-  return h("section", { class: "listing indexes", "data-key": path },
-    h("h2", {}, "Secondary indexes"),
+  return h("section.listing.indexes", { "data-key": path },
+    h("h2", "Secondary indexes"),
     errorText(panel.error),
     indexes.length > 0 && table("declared", ["Index", "JSON Pointers", "State"], indexes.map(([name, { from, state: progress, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[progress] ?? `Building, ${Math.floor(100 * done)}%`] }))),
     indexes.length > 0 && form({ class: "actions" }, queryIndex,
       inlineField("index", "Index", { list: "index-names", required: true }), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),
-      inlineField("from", "Term, or lowest term", { required: true }), inlineField("to", "Highest term (optional)"), h("button", {}, "Query")),
+      inlineField("from", "Term, or lowest term", { required: true }), inlineField("to", "Highest term (optional)"), h("button", "Query")),
     panel.page && hitsView(place),
     addIndexForm(place));
 }

@@ -98,7 +98,7 @@ async function loadTypedPreview(path, signal) {
  * @returns {unknown} When the key expires, which is when the last of its siblings does.
  */
 function expiryCell(values) {
-  if (values.some((value) => !value.expires)) return h("span", { class: "soft" }, "Never");
+  if (values.some((value) => !value.expires)) return h("span.soft", "Never");
   const time = new Date(Math.max(...values.map((value) => Date.parse(value.expires))));
   const seconds = time.getTime() / 1000 - (state.now || Date.now() / 1000);
   return h("time", { datetime: time.toISOString(), title: formatDate(time) }, seconds > 0 ? `in ${formatDuration(seconds)}` : "Expired");
@@ -115,12 +115,12 @@ function keyRow(entry, showsSiblings) {
   const values = withoutTombstones(showsSiblings ? versions : versions.slice(-1));
   const figures = !values.length ? ["–", "–", "–"] : [
     formatBytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiryCell(values),
-    values.length > 1 && !values.every(hasDataType) ? h("span", { class: "badge warn" }, formatCount(values.length)) : h("span", { class: "soft" }, "None"),
+    values.length > 1 && !values.every(hasDataType) ? h("span.badge.warn", formatCount(values.length)) : h("span.soft", "None"),
   ];
   return {
     attributes: { "data-key": entry.encoded },
     cells: [entryName(entry, place), ...figures,
-      h("span", { class: `preview ${preview.value ? "mono" : "soft"}`, title: text }, text)],
+      h("span.preview", { class: preview.value ? "mono" : "soft", title: text }, text)],
   };
 }
 
@@ -129,11 +129,11 @@ export function keysView() {
   const properties = propsView(place), props = currentProps();
   if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("keys=count")), listing.entries];
   const hasOnlyTypedValues = props ? !!props.datatype : BUILT_IN_TYPES.has(place.type); // Such values have no index terms.
-  return h("div", { class: "stack" },
+  return h("div.stack",
     section("listing", "Keys",
       listing.toolbar(),
       listing.errorsView(),
       listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
       listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
-    h("div", { class: "with-side" }, h("div", { class: "stack" }, !hasOnlyTypedValues && indexesView(place), changesView(place)), properties));
+    h("div.with-side", h("div.stack", !hasOnlyTypedValues && indexesView(place), changesView(place)), properties));
 }

@@ -102,14 +102,14 @@ const splitButtons = (names) => Array.from({ length: Math.floor(names.length / 2
 function faultPanel() {
   const { nodes, cuts } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
   const nodeButton = (name, operation, node) => button(name, () => operate(operation, { node }), { disabled: lab.busy, "aria-label": `${name} ${node}` });
-  return h("section", { class: "faults" },
-    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), button("Heal all", () => keepFocusNearby(healAll), { disabled: !hasFaults || lab.busy })),
+  return h("section.faults",
+    h("div.bar", h("h2", "Inject faults"), button("Heal all", () => keepFocusNearby(healAll), { disabled: !hasFaults || lab.busy })),
     linkDiagram(nodes, cuts, state.chaos.links),
-    h("small", {}, "Click a link to partition two nodes from each other."),
-    h("div", { class: "actions" }, splitButtons(nodes.map((n) => n.name))),
-    h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
-      swatch(n.name, n.state === "running"), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
-      h("span", { class: "actions" }, n.state === "dead" ? nodeButton("Start", "start", n.name)
+    h("small", "Click a link to partition two nodes from each other."),
+    h("div.actions", splitButtons(nodes.map((n) => n.name))),
+    h("ul.nodes", nodes.map((n) => h("li",
+      swatch(n.name, n.state === "running"), h("b", n.name), h("span.soft", n.state === "dead" ? "down" : n.state),
+      h("span.actions", n.state === "dead" ? nodeButton("Start", "start", n.name)
         : [n.state === "paused" ? nodeButton("Resume", "resume", n.name) : nodeButton("Pause", "pause", n.name), nodeButton("Kill", "kill", n.name), nodeButton("Restart", "restart", n.name)])))),
     latencyControls(state.chaos, lab.busy, operate),
     errorText(lab.error),
@@ -137,15 +137,15 @@ function linkDiagram(nodes, cuts, delays) {
     const delay = delayOf.get(`${a.name} ${b.name}`), roundTrip = delay ? ` (round trip ${formatDelay(delay)})` : "";
     if (delay && delays.length <= MAX_LABELS) {
       const along = 2 * (k + 1) === nodes.length && nodes.length > 2 ? .33 : .5; // diameters cross at their midpoints
-      labels.push(svg("text", { class: "round-trip", x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
+      labels.push(svg("text.round-trip", { x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
     }
     const label = cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`;
     lines.push(svg("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": label,
       onclick: toggle, onkeydown(event) { if (event.key === "Enter" || event.key === " ") { event.preventDefault(); toggle(); } } },
-      svg("path", { class: "hit", d: line }), svg("path", { d: line }), svg("title", {}, label)));
+      svg("path.hit", { d: line }), svg("path", { d: line }), svg("title", label)));
   }));
-  return svg("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
-    labels.length > 0 && svg("text", { class: "round-trip caption", x: -148, y: 114 }, "Round trips in ms"),
+  return svg("svg.wires", { viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
+    labels.length > 0 && svg("text.round-trip.caption", { x: -148, y: 114 }, "Round trips in ms"),
     nodes.map((n, i) => nodeCircle({ name: n.name, role: n.state === "running" ? "idle" : "unavailable" }, positions[i], 21)));
 }
 
@@ -293,27 +293,27 @@ const nextControl = () => document.querySelector(".tutorial button.main, .tutori
 function tutorialPanel(explanation) {
   const owners = explanation.owners.map((owner) => owner.name), other = explanation.preference.slice(owners.length).find(isUp) || owners[1], roles = { owners, other };
   const resolve = (text) => typeof text === "function" ? text(roles) : text;
-  return h("section", { class: "tutorial" },
-    h("h1", {}, "Quorums, step by step"),
+  return h("section.tutorial",
+    h("h1", "Quorums, step by step"),
     softText("Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
-    h("ol", {}, STEPS.map((step, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
-      h("h2", {}, [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
-      i <= lab.step && [i === lab.step && h("p", {}, resolve(step.text)),
-        lab.results[i]?.map((result) => h("p", { class: `result${result.ok ? "" : " error"}` }, result.line)),
+    h("ol", STEPS.map((step, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
+      h("h2", [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
+      i <= lab.step && [i === lab.step && h("p", resolve(step.text)),
+        lab.results[i]?.map((result) => h("p.result", { class: !result.ok && "error" }, result.line)),
         i === lab.step && button(resolve(step.button), () => keepFocus(() => runStep(i, roles), nextControl), { class: "main", disabled: lab.busy }),
         lab.results[i]?.[0].curl && i >= lab.step - 1 && commandBox(lab.results[i].flatMap((result) => result.curl ?? []).join("\n"))]))),
-    lab.step > 0 && h("p", { class: "actions" },
+    lab.step > 0 && h("p.actions",
       lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/lab/${KEY}` }, "Open the key in the Data view")],
       button("Start again", () => keepFocus(() => Object.assign(lab, { step: 0, results: [] }), nextControl), { disabled: lab.busy })));
 }
 
 /** @returns {HTMLElement} The way to the Lab from the console of a node, which cannot inject faults. */
 function directionsPanel() {
-  return h("section", { class: "tutorial directions" },
-    h("h1", {}, "Quorums, step by step"),
-    h("p", {}, "In the Lab, you kill and partition the nodes of a local cluster, and watch quorums, hinted handoff and siblings."),
-    state.labURL ? h("p", {}, h("a", { href: state.labURL }, "Open the Lab"), ". It has its own address, so that it keeps working when you kill this node.") : [
-      h("p", {}, "This cluster does not allow fault injection. If you started it with “make run”, press Ctrl-C there, which deletes its temporary data, and run this command. A link to the Lab then appears here."),
+  return h("section.tutorial.directions",
+    h("h1", "Quorums, step by step"),
+    h("p", "In the Lab, you kill and partition the nodes of a local cluster, and watch quorums, hinted handoff and siblings."),
+    state.labURL ? h("p", h("a", { href: state.labURL }, "Open the Lab"), ". It has its own address, so that it keeps working when you kill this node.") : [
+      h("p", "This cluster does not allow fault injection. If you started it with “make run”, press Ctrl-C there, which deletes its temporary data, and run this command. A link to the Lab then appears here."),
       commandBox("make run ARGS='--chaos --nodes 4'"),
       softText("With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
 }
@@ -325,10 +325,10 @@ export function labView() {
   const explanation = lab.explanation;
   if (!explanation) return softText("Loading…");
   const values = withoutTombstones(explanation.live);
-  return h("div", { class: "lab" }, tutorialPanel(explanation),
+  return h("div.lab", tutorialPanel(explanation),
     section("key", `Replicas of the key “${KEY}”`,
       state.ring && replicaDiagram(explanation, explanation.write),
-      values.length > 0 && h("p", { class: "legend" }, values.map((version) => h("span", {}, h("b", { class: "letter" }, version.letter), lab.valueTexts.get(version.vtag) ?? "…"))),
+      values.length > 0 && h("p.legend", values.map((version) => h("span", h("b.letter", version.letter), lab.valueTexts.get(version.vtag) ?? "…"))),
       softText("The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
     faultPanel());
 }

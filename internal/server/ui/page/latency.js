@@ -39,11 +39,11 @@ function delayForm(names, busy, operate) {
   const others = names.filter((name) => name !== selected.from);
   if (!others.includes(selected.to)) selected.to = "";
   /** @type {(label: string, field: "from" | "to", values: string[]) => HTMLElement} */
-  const select = (label, field, values) => h("label", {}, label,
+  const select = (label, field, values) => h("label", label,
     dropdown({ name: field }, values, selected[field], (value) => { selected[field] = value; }, (value) => value || "all other nodes"));
   // The value attribute never changes, so that a redraw does not disturb a number that is being typed.
   /** @type {(label: string, name: string, value: number) => HTMLElement} */
-  const number = (label, name, value) => h("label", {}, label, h("input", { name, value, type: "number", min: 0, step: "any", required: name === "delay" }));
+  const number = (label, name, value) => h("label", label, h("input", { name, value, type: "number", min: 0, step: "any", required: name === "delay" }));
   /** @param {Object<string, HTMLInputElement>} inputs */
   function setDelay({ delay, jitter }) {
     const amount = { delay: `${delay.valueAsNumber}ms`, ...(jitter.valueAsNumber > 0 && { jitter: `${jitter.valueAsNumber}ms` }) };
@@ -65,16 +65,16 @@ function delayForm(names, busy, operate) {
 export function latencyControls(chaos, busy, operate) {
   const preset = chaos.latency || "none";
   /** @type {(what: string, delay: Delay, operation: string, target: Object<string, string>) => HTMLElement} */
-  const row = (what, delay, operation, target) => h("li", {}, h("b", {}, what), h("span", { class: "soft" }, `+ ${formatDelay(delay)}`),
+  const row = (what, delay, operation, target) => h("li", h("b", what), h("span.soft", `+ ${formatDelay(delay)}`),
     button("Remove", () => operate(operation, { ...target, delay: "0" }), { disabled: busy, "aria-label": `Remove the delay: ${what}` }));
   const added = [
     ...(chaos.delays || []).map((delay) => row(`${delay.from} – ${delay.to}`, delay, "delay", { from: delay.from, to: delay.to })),
     ...(chaos.slow || []).map((delay) => row(`All links of ${delay.node}`, delay, "slow", { node: delay.node }))];
-  return h("div", { class: "latency" },
-    h("h2", {}, "Network latency"),
-    h("div", { class: "actions", role: "group", "aria-label": "Latency preset" }, Object.keys(PRESETS).map((name) =>
+  return h("div.latency",
+    h("h2", "Network latency"),
+    h("div.actions", { role: "group", "aria-label": "Latency preset" }, Object.keys(PRESETS).map((name) =>
       button(name, () => operate("latency", { latency: name }), { disabled: busy, "aria-pressed": String(name === preset) }))),
     softText(PRESETS[preset]),
     chaos.nodes.length > 1 && delayForm(chaos.nodes.map((n) => n.name), busy, operate),
-    added.length > 0 && h("ul", {}, added));
+    added.length > 0 && h("ul", added));
 }

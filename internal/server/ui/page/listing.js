@@ -45,8 +45,8 @@ export function entryOf(encoded) {
  * @returns {HTMLElement}
  */
 export const entryName = ({ name, encoded }, { type, bucket }) => name == null
-  ? h("span", { class: "name" }, encoded, h("small", {}, "percent-encoded (not UTF-8)"))
-  : h("a", { class: "name", href: dataLink(type, bucket, name), dir: "auto" }, formatName(name));
+  ? h("span.name", encoded, h("small", "percent-encoded (not UTF-8)"))
+  : h("a.name", { href: dataLink(type, bucket, name), dir: "auto" }, formatName(name));
 
 export class Listing {
   /** @type {?Entry[]} The current page, or null until it has been loaded. */
@@ -128,12 +128,12 @@ export class Listing {
     };
     return form({ class: "toolbar", "data-key": this.path }, filter,
       inlineField("prefix", "Prefix", { value: this.prefix, "aria-label": `Show only ${this.kind} with this prefix` }),
-      h("button", {}, "Filter"), button("Refresh", () => this.load()));
+      h("button", "Filter"), button("Refresh", () => this.load()));
   }
 
   /** @returns {HTMLElement} */
   errorsView() {
-    return h("div", { class: "error missing", role: "alert", hidden: !this.errors.length }, this.errors.map((error) => h("p", {}, error)));
+    return h("div.error.missing", { role: "alert", hidden: !this.errors.length }, this.errors.map((error) => h("p", error)));
   }
 
   /**
@@ -148,9 +148,9 @@ export class Listing {
     const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${formatName(this.prefix)}”.` : emptyText;
     const pageButton = (label, enabled, pages) => button(label, () => this.loading || this.load(pages), { disabled: !enabled });
     return [
-      h("div", { class: "bar pager" },
+      h("div.bar.pager",
         statusText(this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
-        (first > 0 || !!this.#next) && h("div", { class: "actions" },
+        (first > 0 || !!this.#next) && h("div.actions",
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
       this.#urls.length > 0 && commandBox(this.#urls.map((url) => curlCommand("GET", url)).join("\n")),
     ];
@@ -171,7 +171,7 @@ export class KeyCount {
   view(label, format) {
     if (this.#result != null) return typeof this.#result === "number" ? format(this.#result) : this.#result;
     return [button(label, () => this.#request(), { class: "quiet count", title: "Counting scans the whole bucket" }),
-      this.#failure && h("small", { class: "error", role: "alert" }, this.#failure)];
+      this.#failure && h("small.error", { role: "alert" }, this.#failure)];
   }
 
   async #request() {

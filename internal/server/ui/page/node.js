@@ -19,17 +19,17 @@ export function nodeView(health) {
   if (!state.cluster) return healthBanner(health);
   const member = state.cluster.members.find((m) => m.name === state.node);
   if (!member) {
-    return h("section", { class: "heading" }, h("h1", {}, "Unknown node"),
-      h("p", {}, `The cluster has no member named “${escapeInvisible(state.node)}”. `, h("a", { href: "#/" }, "Show all nodes")));
+    return h("section.heading", h("h1", "Unknown node"),
+      h("p", `The cluster has no member named “${escapeInvisible(state.node)}”. `, h("a", { href: "#/" }, "Show all nodes")));
   }
   const report = reportOf(member.name), deps = [state.pollCount, member.name];
   return [
     state.disconnectedSince ? healthBanner(health) : null,
     memo(deps, () => heading(member, report)),
     memo(deps, () => keyFigures(member, report)),
-    h("div", { class: "ring-layout" }, ringPanel(member.name), memo(deps, () => h("div", { class: "pair" },
-      h("div", { class: "stack" }, details(member, report), hintsTable(report)),
-      h("div", { class: "stack" }, isUp(member.name) && repairPanel(member.name), eventList(member.name))))),
+    h("div.ring-layout", ringPanel(member.name), memo(deps, () => h("div.pair",
+      h("div.stack", details(member, report), hintsTable(report)),
+      h("div.stack", isUp(member.name) && repairPanel(member.name), eventList(member.name))))),
     memo([...deps, state.chartSpan, state.chartCursor], () => chartsPanel(member.name)),
   ];
 }
@@ -37,22 +37,22 @@ export function nodeView(health) {
 /** @type {(member: Member, report: Report) => HTMLElement} The node's name, its state and its problems. */
 function heading(member, report) {
   const findings = state.cluster.verdict.findings.filter((finding) => finding.member === member.name);
-  return h("section", { class: "heading" },
-    h("div", { class: "bar" },
-      h("h1", {}, h("a", { href: "#/" }, "Nodes"), h("span", { class: "separator" }, " / "), member.name, stateBadge(stateOf(member))),
+  return h("section.heading",
+    h("div.bar",
+      h("h1", h("a", { href: "#/" }, "Nodes"), h("span.separator", " / "), member.name, stateBadge(stateOf(member))),
       h("nav", { "aria-label": "Nodes" }, sortedMembers().map(({ name }) =>
         h("a", { href: nodeLink(name), "aria-current": name === member.name && "page" }, swatch(name, isUp(name)), name)))),
     findings.map(reasonOf).map(reasonLine),
-    report.seen ? !report.answers && h("p", {}, `The figures below are from the node's last report, ${formatDuration(state.now - report.seen)} ago.`)
-      : h("p", {}, `${member.name} has not reported any figures to ${state.cluster.node}.`));
+    report.seen ? !report.answers && h("p", `The figures below are from the node's last report, ${formatDuration(state.now - report.seen)} ago.`)
+      : h("p", `${member.name} has not reported any figures to ${state.cluster.node}.`));
 }
 
 /** @type {(member: Member, report: Report) => HTMLElement} */
 function keyFigures(member, report) {
   const up = isUp(member.name), incomingHints = hintsByOwner().get(member.name);
   const allReplicas = state.cluster.members.reduce((sum, other) => sum + other.partitions, 0);
-  const figure = (name, value, detail) => h("div", {}, h("dt", {}, name), h("dd", {}, h("b", {}, value), h("small", {}, detail || "")));
-  return h("dl", { class: "figures" },
+  const figure = (name, value, detail) => h("div", h("dt", name), h("dd", h("b", value), h("small", detail || "")));
+  return h("dl.figures",
     figure("Keys", formatCount(report.keys), report.tombstones != null && `including ${plural(report.tombstones, "tombstone")}`),
     figure("Disk used", formatBytes(report.data_bytes), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
     figure("Hints stored", formatCount(report.repair?.hints_pending), incomingHints ? `${formatCount(incomingHints)} to receive` : "for other nodes"),
@@ -75,6 +75,6 @@ function hintsTable(report) {
   const hints = (report.repair?.hints || []).filter((hint) => hint.count);
   return hints.length > 0 && section(null, "Hints stored on this node",
     table("hints", ["Owner", { name: "Hints", numeric: true }, { name: "Size", numeric: true }], hints.map((hint) => ({
-      cells: [[h("a", { href: nodeLink(hint.owner) }, hint.owner), hint.error ? h("small", {}, `The last delivery failed: ${hint.error}`) : null], formatCount(hint.count), formatBytes(hint.bytes)],
+      cells: [[h("a", { href: nodeLink(hint.owner) }, hint.owner), hint.error ? h("small", `The last delivery failed: ${hint.error}`) : null], formatCount(hint.count), formatBytes(hint.bytes)],
     }))));
 }

@@ -209,25 +209,25 @@ function hasChanged() {
 export function objectView() {
   const { read, explanation, path, readError, dataType, updater } = object;
   if (!read) return softText("Loading…");
-  if (read.status === 403) return h("section", {}, errorText(errorMessage(read)), softText("Sign out to use another token."));
+  if (read.status === 403) return h("section", errorText(errorMessage(read)), softText("Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) {
     object.inspectReplicas();
     object.readBucket();
   }
   const refresh = (style) => button("Refresh", () => object.load(), { class: style });
   // A value of another type can only be deleted.
-  const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.code === "wrong_data_type" && h("section", {}, updater.deleteButton(), updater.outcomeView());
+  const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.code === "wrong_data_type" && h("section", updater.deleteButton(), updater.outcomeView());
   const editor = dataType ? typedEditor() : isConclusive(read) && editorPanel(object);
   const joinsSiblings = !!(dataType || read.resolveRule) || read.values.length === 1 && !hasChanged();
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
-  return h("div", { class: "object", "data-key": path },
-    h("section", {},
+  return h("div.object", { "data-key": path },
+    h("section",
       softText(`${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
       readError && isConclusive(read) && errorText(`The values below are from an earlier read, because the latest read failed: ${readError}`),
-      hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
+      hasChanged() && h("p.notice", { role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
-    h("div", { class: "halves" },
-      h("div", { class: "stack" }, editor,
+    h("div.halves",
+      h("div.stack", editor,
         !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, state.nodes], () => causalityPanel(explanation, !!read.receipt?.lossy))),
       explanation && replicasPanel(object, joinsSiblings, setQuorums)));
 }

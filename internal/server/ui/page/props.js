@@ -109,7 +109,7 @@ function describeRisk(name, value) {
 
 /** @type {(name: string, from: any, to: any) => unknown[]} */
 const changeView = (name, from, to) => [
-  h("span", { class: "mono" }, escapeInvisible(name)), ` changes from “${choiceLabel(from)}” to “${choiceLabel(to)}”. `, h("b", {}, describeRisk(name, to))];
+  h("span.mono", escapeInvisible(name)), ` changes from “${choiceLabel(from)}” to “${choiceLabel(to)}”. `, h("b", describeRisk(name, to))];
 
 /** @type {(place: Scope, name: string, from: any, to: any) => Promise<void>} */
 async function setProperty(place, name, from, to) {
@@ -148,9 +148,9 @@ async function resetProps(place) {
     ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
     !names.length && "The standard properties already have their default values.",
     keepsN && `n_val stays ${props.n_val}, because it can change only while the bucket is empty.`,
-    h("label", { class: "check" }, removeAll, h("span", {}, `Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`,
-      h("small", {}, `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
-      h("small", {}, "Queries of a removed index fail, and a removed feed loses its log."))),
+    h("label.check", removeAll, h("span", `Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`,
+      h("small", `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
+      h("small", "Queries of a removed index fail, and a removed feed loses its log."))),
     place.type !== "default" && copied.length > 0 && `${keepsN ? "These" : "Without that option, these"} properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
   ];
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
@@ -192,7 +192,7 @@ export function propsView(place) {
     return section("props", title, softText(`The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
   }
   /** @type {(label: string, name: string, content: unknown) => unknown[]} */
-  const row = (label, name, content) => [[label, h("small", {}, name)], content];
+  const row = (label, name, content) => [[label, h("small", name)], content];
   return section("props", title,
     softText(dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
     panel.props && definitions([
@@ -201,6 +201,6 @@ export function propsView(place) {
       row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")], "settings"),
     outcomeText(panel.outcome),
     errorText(panel.loadError),
-    panel.props && bucket && h("div", { class: "actions" }, button("Reset to defaults…", () => resetProps(place), { disabled: panel.busy })),
+    panel.props && bucket && h("div.actions", button("Reset to defaults…", () => resetProps(place), { disabled: panel.busy })),
     commandBox(panel.command || curlCommand("GET", path)));
 }

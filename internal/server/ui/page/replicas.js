@@ -147,20 +147,20 @@ export function replicasPanel(object, joinsSiblings, setQuorums) {
   const { explanation, path, dataType, quorums: { mode, r, w, strict } } = object, { n, partition, owners } = explanation;
   const prediction = mode === "write" ? predictWrite(explanation) : predictRead(explanation, joinsSiblings);
   const query = `?r=${r}${strictQuery(strict)}`;
-  const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
+  const slider = (name, value, sliderMode) => h("label.slider", h("span", h("b", `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
   const placement = [
     softText(`The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
     state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, explanation[mode]))];
   if (isLinearizable(object.read)) return section("replicas", "Replicas", placement, softText("Every read and write of this key needs a majority of its owners."));
   return section("replicas", "Replicas", placement,
-    h("div", { class: "tabs", role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
+    h("div.tabs", { role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
       button(`Predict a ${kind}`, () => setQuorums({ mode: kind }), { "aria-pressed": String(mode === kind) }))),
-    h("div", { class: `prediction ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),
+    h("div.prediction", { class: prediction.level, role: "status" }, h("p", h("i.mark"), h("b", prediction.title)), h("p", prediction.text)),
     slider("r", r, "read"), slider("w", w, "write"),
     checkbox("Strict quorum (fallback nodes do not count)", strict, (checked) => setQuorums({ strict: checked })),
     softText(r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
-    mode === "read" && [h("div", { class: "actions" }, button(`Read with R = ${r}`, () => object.load(query))),
+    mode === "read" && [h("div.actions", button(`Read with R = ${r}`, () => object.load(query))),
       commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))]);
 }

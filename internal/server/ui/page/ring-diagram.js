@@ -79,13 +79,13 @@ export function ringDiagram({ highlighted, selected, marked, centre, label, onHo
   };
   return svg("svg", { viewBox: "-214 -214 428 428", class: "ring-diagram" + (!onHover ? " faded" : ring.members.every(isUp) ? "" : " outage"), "aria-label": label, role: "img", ...interactive },
     // The ring can have thousands of sectors, so they are not rebuilt when the pointer moves.
-    memo([ring, highlighted, ring.members.map(isUp).join()], () => svg("g", {}, memberOutlines(ring).map((bands, m) => {
+    memo([ring, highlighted, ring.members.map(isUp).join()], () => svg("g", memberOutlines(ring).map((bands, m) => {
       const name = ring.members[m];
       return svg("g", { class: `${colourClass(name)}${isUp(name) ? "" : " unavailable"}${highlighted && highlighted !== name ? " dim" : ""}` },
         bands.map((d, i) => d && svg("path", { d, class: i ? "replica" : "first" })));
     }))),
-    marked?.length ? svg("path", { class: "marks", d: marked.map((partition) => sectorPath(OUTER_RADIUS + 4, OUTER_RADIUS + 9, partition)).join("") }) : null,
-    selected != null && svg("path", { class: "selected", d: sectorPath(INNER_RADIUS + 4, OUTER_RADIUS + 3, selected) }),
+    marked?.length ? svg("path.marks", { d: marked.map((partition) => sectorPath(OUTER_RADIUS + 4, OUTER_RADIUS + 9, partition)).join("") }) : null,
+    selected != null && svg("path.selected", { d: sectorPath(INNER_RADIUS + 4, OUTER_RADIUS + 3, selected) }),
     centre);
 }
 
@@ -99,7 +99,7 @@ export function centreText(lines) {
   let y = -total / 2;
   return lines.map(([text, style]) => {
     y += height[style];
-    return svg("text", { class: `centre ${style}`, y: (y - height[style] * .24).toFixed(1) }, text);
+    return svg("text.centre", { class: style, y: (y - height[style] * .24).toFixed(1) }, text);
   });
 }
 
@@ -113,8 +113,8 @@ export const nodeCircle = ({ name, title, contents, role }, position, r) =>
   svg("g", { class: `node-circle ${role} ${colourClass(name)}`, transform: `translate(${position})` },
     svg("circle", { r }),
     svg("text", { y: contents ? -1 : 5 }, shortName(name)),
-    contents && svg("text", { y: 14, class: "tag" }, contents),
-    svg("title", {}, title));
+    contents && svg("text.tag", { y: 14 }, contents),
+    svg("title", title));
 
 /**
  * Draws a circle for each node in a key's preference list, with a line to the key's partition.

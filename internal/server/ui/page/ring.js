@@ -24,16 +24,16 @@ export function ringPanel(highlighted) {
   const scopes = quorumScopes();
   const hasQuorum = (partition) => scopes.every(({ owners, n }) => owners[partition].filter((m) => isUp(ring.members[m])).length > n / 2);
   const levelButton = (partitions, replicasUp) => button(
-    [h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`],
+    [h("b", partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`],
     () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }),
     { class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring", "aria-pressed": String(markedLevel === replicasUp) });
-  return h("section", { class: "ring" },
+  return h("section.ring",
     ringDiagram({
       highlighted, selected: hoveredPartition, marked: levels[markedLevel],
       label: "The ring: partitions and their owners", onHover: (partition) => setState({ hoveredPartition: partition }),
       centre: [memo([state.pollCount, highlighted], () => nodeMarkers(highlighted)), centreText(centreLines(highlighted))],
     }),
-    h("div", { class: "levels", role: "group", "aria-label": "Partitions by number of replicas that are up" },
+    h("div.levels", { role: "group", "aria-label": "Partitions by number of replicas that are up" },
       levels.map((partitions, replicasUp) => partitions.length > 0 && levelButton(partitions, replicasUp)).reverse()));
 }
 
@@ -66,13 +66,13 @@ function centreLines(highlighted) {
 function nodeMarkers(highlighted) {
   const all = sortedMembers().map((member) => ({ name: member.name, ...stateOf(member) }));
   const shown = all.length <= MAX_MARKERS ? all : all.filter((node) => node.level !== "good").slice(0, MAX_MARKERS);
-  return svg("g", {}, shown.map(({ name, label, level }, i) => {
+  return svg("g", shown.map(({ name, label, level }, i) => {
     const angle = i * 2 * Math.PI / shown.length, radius = INNER_RADIUS - 32;
     return svg("g", { class: `marker ${level} ${colourClass(name)}${name === highlighted ? " picked" : ""}`, transform: `translate(${polarPoint(radius, angle)})` },
-      svg("title", {}, `${name} is ${label}`),
+      svg("title", `${name} is ${label}`),
       svg("circle", { r: 22 }),
       svg("text", { y: 5, class: name.length > 3 && "long" }, shortName(name)),
-      level === "bad" && svg("g", { class: "cross", transform: "translate(17 -17)" }, svg("circle", { r: 11 }), svg("path", { d: "M-4.500-4.500l9 9m0-9l-9 9" })),
-      (level === "busy" || level === "warn") && svg("text", { class: "note", y: Math.cos(angle) < -.5 ? -28 : 37 }, label.split(" ")[0]));
+      level === "bad" && svg("g.cross", { transform: "translate(17 -17)" }, svg("circle", { r: 11 }), svg("path", { d: "M-4.500-4.500l9 9m0-9l-9 9" })),
+      (level === "busy" || level === "warn") && svg("text.note", { y: Math.cos(angle) < -.5 ? -28 : 37 }, label.split(" ")[0]));
   }));
 }

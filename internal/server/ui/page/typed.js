@@ -30,7 +30,7 @@ const splitField = (field) => [field.slice(0, field.lastIndexOf("_")), field.sli
 const shorten = (text) => formatName(text.slice(0, MAX_SHOWN_CHARACTERS)) + (text.length > MAX_SHOWN_CHARACTERS ? "…" : "");
 
 /** @type {(text: string) => HTMLElement} Shows an element, a register or the name of a field. */
-const userText = (text) => text ? h("bdi", { class: "text mono" }, shorten(text)) : h("i", { class: "soft" }, "empty string");
+const userText = (text) => text ? h("bdi.text.mono", shorten(text)) : h("i.soft", "empty string");
 
 /** @type {(scope: Scope, label: string) => string} Adds the name of the field to the label of a control, for screen readers. */
 const labelIn = ({ fields }, label) => fields.length ? `${label} (${shorten(fields.at(-1))})` : label;
@@ -95,33 +95,33 @@ function clearing(scope, names) {
 const INTEGER = { pattern: "-?[0-9]+", title: "A whole number" };
 
 /** @type {(digits: string) => HTMLElement} */
-const numberView = (digits) => h("b", { class: "number" }, BigInt(digits).toLocaleString("en-US"));
+const numberView = (digits) => h("b.number", BigInt(digits).toLocaleString("en-US"));
 
 /** @type {(scope: Scope, digits?: string) => unknown} */
 function counterView(scope, digits) {
   // A signed integer is an operation for a Riak 1.4 counter too.
   const operationOf = ({ amount }, sign) => String(BigInt(amount.value) * BigInt(sign || 1));
   return [digits != null && numberView(digits), operationForm(scope, operationOf, [],
-    textInput(scope, "amount", "Amount", { ...INTEGER, required: true }, "1"), h("button", {}, "Increment"), h("button", { value: "-1" }, "Decrement"))];
+    textInput(scope, "amount", "Amount", { ...INTEGER, required: true }, "1"), h("button", "Increment"), h("button", { value: "-1" }, "Decrement"))];
 }
 
 /** @type {(scope: Scope) => HTMLElement} */
 const addElementForm = (scope) => operationForm(scope, ({ element }) => json({ add: element.value }), ["element"],
-  textInput(scope, "element", "New element", { required: true }), h("button", {}, "Add"));
+  textInput(scope, "element", "New element", { required: true }), h("button", "Add"));
 
 /** @type {(scope: Scope, estimate?: string) => unknown} */
 const sketchView = (scope, estimate) =>
-  [estimate != null && h("p", {}, numberView(estimate), h("span", { class: "soft" }, ` distinct ${estimate === "1" ? "element" : "elements"} (estimated)`)), addElementForm(scope)];
+  [estimate != null && h("p", numberView(estimate), h("span.soft", ` distinct ${estimate === "1" ? "element" : "elements"} (estimated)`)), addElementForm(scope)];
 
 /** @type {(scope: Scope, text: string) => unknown} */
 const registerView = (scope, text) => [userText(text),
-  operationForm(scope, (inputs) => json(inputs.text.value), ["text"], textInput(scope, "text", "New text", { required: true }), h("button", {}, "Set"))];
+  operationForm(scope, (inputs) => json(inputs.text.value), ["text"], textInput(scope, "text", "New text", { required: true }), h("button", "Set"))];
 
 /** @type {(scope: Scope, enabled: boolean) => unknown} Disabling a flag is a removal, and so needs the context. */
 function flagView(scope, enabled) {
   const operation = json(enabled ? "disable" : "enable");
   const onclick = () => scope.updater.send(requestFor(scope, operation, enabled), updateQuestion(scope, operation));
-  return [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" }, button(enabled ? "Disable" : "Enable", onclick))];
+  return [h("span.mono", String(enabled)), h("div.operation", button(enabled ? "Disable" : "Enable", onclick))];
 }
 
 /**
@@ -140,17 +140,17 @@ function pagedList(scope, names, noun, rowOf) {
   scope.budget.rows -= rows.length;
   const pageButton = (label, target) => button(label, () => setPage(target), { disabled: target < 0 || target > last });
   return [
-    (names.length > PAGE_SIZE || !!filter) && h("div", { class: "operation paging" },
+    (names.length > PAGE_SIZE || !!filter) && h("div.operation.paging",
       textInput(scope, "filter", `Find ${noun}`, { oninput(event) { setFilter(event.currentTarget.value); setPage(0); } }),
-      h("small", {}, rows.length ? `${formatCount(first + 1)} to ${formatCount(first + rows.length)} of ${formatCount(matches.length)}` : `No ${noun} contain this text.`),
-      h("div", { class: "actions" }, pageButton("Previous", page - 1), pageButton("Next", page + 1))),
+      h("small", rows.length ? `${formatCount(first + 1)} to ${formatCount(first + rows.length)} of ${formatCount(matches.length)}` : `No ${noun} contain this text.`),
+      h("div.actions", pageButton("Previous", page - 1), pageButton("Next", page + 1))),
     rows.length > 0 && h("ul", { class: noun }, rows.map(rowOf)),
   ];
 }
 
 /** @type {(scope: Scope, elements?: string[], growOnly?: boolean) => unknown} */
 function setView(scope, elements = [], growOnly = false) {
-  return [pagedList(scope, elements, "elements", (element) => h("li", {}, userText(element),
+  return [pagedList(scope, elements, "elements", (element) => h("li", userText(element),
     !growOnly && removeButton(scope, "element", element))), addElementForm(scope)];
 }
 
@@ -162,10 +162,10 @@ function fieldRow(map, field, item) {
   const [name, kind] = splitField(field), scope = { ...map, fields: [...map.fields, field] }, size = sizeOf(kind, item);
   const [expanded, setExpanded] = control(scope, "expanded", !size || map.budget.rows > 0);
   return h("li", { "data-key": field, class: size ? "nested" : "scalar" },
-    h("div", { class: "field-name" }, userText(name), h("small", {}, kind),
+    h("div.field-name", userText(name), h("small", kind),
       !!size && button(size, () => setExpanded(!expanded), { class: "quiet", "aria-expanded": String(expanded) })),
-    expanded && h("div", { class: "item" }, VIEWS[kind](scope, item)),
-    h("div", { class: "actions" }, removeButton(map, "field", field)));
+    expanded && h("div.item", VIEWS[kind](scope, item)),
+    h("div.actions", removeButton(map, "field", field)));
 }
 
 /** @type {Object<string, (text: string) => string>} For each kind, the operation that creates a field from the text that the user has entered. */
@@ -196,7 +196,7 @@ function addFieldForm(scope) {
   return operationForm(scope, operationOf, ["field", "first"],
     textInput(scope, "field", "New field", { required: true }),
     dropdown({ name: "kind", "aria-label": labelIn(scope, "Kind of the new field") }, FIELD_KINDS, kind, setKind),
-    !!label && textInput(scope, "first", label, kind === "counter" && INTEGER), h("button", {}, "Add field"));
+    !!label && textInput(scope, "first", label, kind === "counter" && INTEGER), h("button", "Add field"));
 }
 
 /** @type {(scope: Scope, map?: {[field: string]: Item}) => unknown} */
@@ -214,10 +214,10 @@ const VIEWS = {
  */
 export function typedPanel({ dataType: { name, legacy }, read: { typed: { value, expires } }, updater, isSending }) {
   const label = `${legacy ? "Riak 1.4 " : ""}${TYPE_LABELS[name]}`, exists = value != null;
-  return h("section", { class: "typed" },
-    h("div", { class: "bar" }, h("h2", {}, exists ? label[0].toUpperCase() + label.slice(1) : `Create a ${label}`, exists && h("small", {}, sizeOf(name, value))),
+  return h("section.typed",
+    h("div.bar", h("h2", exists ? label[0].toUpperCase() + label.slice(1) : `Create a ${label}`, exists && h("small", sizeOf(name, value))),
       !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
-    h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
+    h("fieldset.item", { disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
     legacy && softText("Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());

@@ -108,16 +108,16 @@ export class Updater {
   outcomeView() {
     const { outcome, isSending } = this.object;
     const abandon = () => { this.#unfinished = null; this.object.outcome = null; this.object.load(); };
-    return h("div", { class: "outcome", role: "status" },
+    return h("div.outcome", { role: "status" },
       outcomeText(outcome, isSending),
-      this.isBlocked && [h("p", {}, "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
-        h("div", { class: "actions" }, button("Retry", () => this.#attempt(), { class: "main" }), button("Do not retry", abandon))]);
+      this.isBlocked && [h("p", "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
+        h("div.actions", button("Retry", () => this.#attempt(), { class: "main" }), button("Do not retry", abandon))]);
   }
 
   /** @returns {HTMLElement} */
   deleteButton() {
     const request = () => ({ method: "DELETE", url: withQuorums(this.object.path), headers: contextHeader(this.object) });
-    return h("div", { class: "actions" }, button("Delete…", () => this.send(request(), DELETE_QUESTION)));
+    return h("div.actions", button("Delete…", () => this.send(request(), DELETE_QUESTION)));
   }
 
   /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the command for the read or the retry. */
@@ -127,8 +127,8 @@ export class Updater {
     const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
     return section("update-options", "Update options",
       h("fieldset", { disabled: this.isBlocked },
-        h("div", { class: "options" },
-          h("label", {}, "Time to live (TTL)", textField({ name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", oninput })),
+        h("div.options",
+          h("label", "Time to live (TTL)", textField({ name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", oninput })),
           quorumFields(this.object)),
         forecastView(this.forecast),
         this.canKeepExpiry && checkbox("Keep the current expiry time", this.keepExpiry, (checked) => { this.keepExpiry = checked; }),

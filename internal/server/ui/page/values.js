@@ -105,7 +105,7 @@ function download({ data }, path) {
  * @returns {HTMLElement}
  */
 export function valueCards(values, versions, path, choose) {
-  return h("div", { class: "values" }, values.map((value) => {
+  return h("div.values", values.map((value) => {
     const version = versions.find(({ vtag }) => value.tag.startsWith(vtag)), letter = version?.letter, coordinator = version && coordinatorOf(version.dot);
     return memo([value, letter, coordinator, coordinator && colourClass(coordinator)], () =>
       valueCard(value, values.filter((other) => other !== value), { letter, coordinator, time: value.time || version?.time, path, choose }));
@@ -122,14 +122,14 @@ function valueCard(value, siblings, { letter, coordinator, time, path, choose })
   const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
   const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
   const written = `Written${time ? ` ${formatDate(time)}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
-  return h("article", { class: `value ${coordinator ? colourClass(coordinator) : ""}` },
-    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${decodeHeader(value.type)}, ${formatBytes(value.data.length)}${value.stored ? ` (stored as ${value.encoding})` : ""}`, h("br"), h("small", {}, written))),
+  return h("article.value", { class: coordinator ? colourClass(coordinator) : "" },
+    h("header", letter && h("b.letter", letter), h("span", `${decodeHeader(value.type)}, ${formatBytes(value.data.length)}${value.stored ? ` (stored as ${value.encoding})` : ""}`, h("br"), h("small", written))),
     value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),
-    h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
-    isEncoded(value) && h("small", {}, `The value is labelled ${value.encoding}${siblings.length ? "" : ", but the browser cannot decode it"}. These are its stored bytes.`),
-    truncated && h("small", {}, "Only the start of the value is shown."),
+    h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", line) : line])),
+    isEncoded(value) && h("small", `The value is labelled ${value.encoding}${siblings.length ? "" : ", but the browser cannot decode it"}. These are its stored bytes.`),
+    truncated && h("small", "Only the start of the value is shown."),
     !!value.expires && definitions([["Expires", h("time", { title: value.expires }, formatDate(value.expires))]]),
     value.meta.length > 0 && definitions(value.meta.map(([name, content]) => [name.replace(/^x-cartwheel-(meta|index)-/, ""), decodeHeader(content)])),
-    h("div", { class: "actions" }, siblings.length > 0 && button(`Use ${label}`, () => choose(value, label)),
+    h("div.actions", siblings.length > 0 && button(`Use ${label}`, () => choose(value, label)),
       button("Download", () => download(value, path), { "aria-label": `Download ${label}` })));
 }
