@@ -33,10 +33,7 @@ const MAX_EVENTS = 6;
 /** @type {(label: string, done: number, total: number) => HTMLElement} */
 const progressBar = (label, done, total) => h("progress", { max: total, value: done, "aria-label": label });
 
-/**
- * @param {Change} change
- * @returns {HTMLElement}
- */
+/** @type {(change: Change) => HTMLElement} */
 export function rebalancingPanel(change) {
   const { stage, paused, copies, left, seconds_left: secondsLeft, waits } = change;
   const moves = ["joining", "leaving"].filter((verb) => change[verb]?.length)
@@ -63,10 +60,7 @@ function operatorLimit() {
 /** @type {(report: Report) => number} The objects per second that a node may transfer now. */
 const allowedRate = ({ repair }) => Math.min(repair.rate_per_second, state.change?.limit || Infinity);
 
-/**
- * @param {Report[]} reports
- * @returns {string}
- */
+/** @type {(reports: Report[]) => string} */
 function throttleDetail(reports) {
   if (state.change?.paused) return "Nodes transfer no data until you run “cartwheel cluster resume”.";
   const slowed = reports.filter(({ repair }) => repair.yielding), rates = reports.map(allowedRate).filter(Number.isFinite);
@@ -85,10 +79,7 @@ const hintTasks = () => [...hintsByOwner()].map(([owner, left]) => isUp(owner)
   ? { name: `Hinted handoff to ${owner}`, text: `${plural(left, "hint")} left` }
   : { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` });
 
-/**
- * @param {Report[]} reports
- * @returns {Task[]}
- */
+/** @type {(reports: Report[]) => Task[]} */
 function repairTasks(reports) {
   const tasks = [], needRepair = new Map();
   for (const { name, repair } of reports) {
@@ -103,10 +94,7 @@ function repairTasks(reports) {
   return tasks;
 }
 
-/**
- * @param {Report[]} reports
- * @returns {Task[]} One task, or none in a cluster with a single replica.
- */
+/** @type {(reports: Report[]) => Task[]} One task, or none in a cluster with a single replica. */
 function antiEntropyTasks(reports) {
   const peers = reports.flatMap(({ repair }) => repair.verified);
   const total = peers.reduce((sum, peer) => sum + peer.partitions, 0), done = total - peers.reduce((sum, peer) => sum + peer.never, 0);
@@ -115,11 +103,7 @@ function antiEntropyTasks(reports) {
   return [{ name: "Anti-entropy", text: `All replicas were verified within the last ${formatDuration(Math.max(1, ...peers.map((peer) => peer.oldest_seconds)))}.` }];
 }
 
-/**
- * Lists the repair work of the cluster, or of one node.
- * @param {string} [node]
- * @returns {HTMLElement}
- */
+/** @type {(node?: string) => HTMLElement} Lists the repair work of the cluster, or of one node. */
 export function repairPanel(node) {
   const reports = currentReports().filter(({ name }) => !node || name === node);
   const tasks = [...(node ? [] : hintTasks()), ...repairTasks(reports), ...antiEntropyTasks(reports)];
@@ -129,11 +113,7 @@ export function repairPanel(node) {
       h("li.throttle", { "data-key": "throttle" }, h("span", `Throttle: ${operatorLimit()}`), h("small", throttleDetail(reports)))));
 }
 
-/**
- * Lists the latest events of the cluster, or of one node.
- * @param {string} [node]
- * @returns {HTMLElement}
- */
+/** @type {(node?: string) => HTMLElement} Lists the latest events of the cluster, or of one node. */
 export function eventList(node) {
   const events = state.events.filter((event) => !node || event.node === node).slice(-MAX_EVENTS).reverse();
   return section(null, "Events",

@@ -59,11 +59,7 @@ export async function openBuckets(bucketType) {
   scheduleRender();
 }
 
-/**
- * @param {import("./listing.js").Entry} entry
- * @param {AbortSignal} signal
- * @returns {Promise<{props?: Object<string, any>, keys?: KeyCount}>}
- */
+/** @type {(entry: import("./listing.js").Entry, signal: AbortSignal) => Promise<{props?: Object<string, any>, keys?: KeyCount}>} */
 async function loadDetails(entry, signal) {
   if (isDotSegment(entry.name)) return {};
   const path = `${bucketsPath(entry.type ?? type)}/${entry.encoded}`;

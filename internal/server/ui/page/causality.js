@@ -44,11 +44,7 @@ function summaryText(live, lastWriteWins) {
   return "The current version supersedes all earlier writes.";
 }
 
-/**
- * @param {Explanation} explanation
- * @param {boolean} lastWriteWins
- * @returns {HTMLElement}
- */
+/** @type {(explanation: Explanation, lastWriteWins: boolean) => HTMLElement} */
 export function causalityPanel(explanation, lastWriteWins) {
   const { live } = explanation, { rows, positions, bottom } = layoutRows(explanation);
   const next = [NEXT_X, (TOP + bottom - ROW_HEIGHT) / 2], edges = [];

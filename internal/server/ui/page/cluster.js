@@ -36,11 +36,7 @@ export function clusterView(health) {
   ];
 }
 
-/**
- * @param {string} className
- * @param {string[]} kinds
- * @returns {HTMLElement | false} A warning with the cluster's risks of these kinds, if there are any.
- */
+/** @type {(className: string, kinds: string[]) => HTMLElement | false} A warning with the cluster's risks of these kinds, if there are any. */
 function riskWarning(className, kinds) {
   const risks = (state.cluster.risks ?? []).filter(({ kind }) => kinds.includes(kind));
   return risks.length > 0 && h("section.notice", { class: className }, risks.map(reasonOf).map(reasonLine));
@@ -85,8 +81,7 @@ function memberRow(member, hints) {
 
 /**
  * Describes a node that has asked to join and is not a member yet.
- * @param {{name: string, http: string, replaces?: string, needs?: string}} node
- * @returns {import("./dom.js").Row}
+ * @type {(node: {name: string, http: string, replaces?: string, needs?: string}) => import("./dom.js").Row}
  */
 function stagedRow({ name, http, replaces, needs }) {
   const detail = needs === "replace" ? `needs "cartwheel cluster replace ${name}"` : replaces && `replaces ${replaces}`;

@@ -19,9 +19,7 @@ const isAddressable = () => !Object.values(place).some(isDotSegment);
 
 /**
  * Follows the address #/data/BUCKET/KEY, which ends in ?type=TYPE for a bucket type other than the default.
- * @param {string} [bucket]
- * @param {string} [key]
- * @param {string} [type]
+ * @type {(bucket?: string, key?: string, type?: string) => void}
  */
 export function openData(bucket = "", key = "", type = "default") {
   place = { type, bucket, key: bucket && key };

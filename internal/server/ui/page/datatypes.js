@@ -28,8 +28,7 @@ export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path,
 
 /**
  * Reads the properties of a key's bucket, and finds out whether the bucket has a data type.
- * @param {import("./data.js").Place} place
- * @returns {Promise<{dataType?: DataType, props?: Object<string, any>, failure?: import("./api.js").ApiResponse}>}
+ * @type {(place: import("./data.js").Place) => Promise<{dataType?: DataType, props?: Object<string, any>, failure?: import("./api.js").ApiResponse}>}
  */
 export async function fetchBucket(place) {
   const response = await sendRequest("GET", propsPath(place));
@@ -42,9 +41,8 @@ export async function fetchBucket(place) {
 const parseExactly = (json) => JSON.parse(json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+/g, (token) => token.startsWith('"') ? token : `"${token}"`));
 
 /**
- * @param {DataType} dataType
- * @param {string} query
- * @returns {Promise<import("./api.js").ApiResponse & {typed: ?TypedValue}>} typed is null if the read has failed.
+ * typed is null if the read has failed.
+ * @type {(dataType: DataType, query: string) => Promise<import("./api.js").ApiResponse & {typed: ?TypedValue}>}
  */
 export async function readTyped({ path, legacy }, query) {
   const response = await sendRequest("GET", path + query);

@@ -87,11 +87,7 @@ function editDraft(object, draft, change) {
   scheduleRender();
 }
 
-/**
- * @param {OpenObject} object
- * @param {Value} sibling
- * @param {string} label
- */
+/** @type {(object: OpenObject, sibling: Value, label: string) => void} */
 export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edits ? object.draft : undefined);
   object.draft = { ...newDraft(object.read, [sibling]), origin: `This is a copy of ${label}.`, isChosen: true, previous };
@@ -102,10 +98,7 @@ export function chooseSibling(object, sibling, label) {
 /** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
 const sourcesOf = ({ draft, read }) => draft.isChosen ? [draft.source] : read.values;
 
-/**
- * @param {OpenObject} object
- * @returns {?string} The latest expiry time of the values that the write replaces, or null if one of them never expires.
- */
+/** @type {(object: OpenObject) => ?string} The latest expiry time of the values that the write replaces, or null if one of them never expires. */
 function currentExpiry(object) {
   const times = sourcesOf(object).map((value) => value.expires);
   return times.every(Boolean) && times.sort((a, b) => Date.parse(b) - Date.parse(a))[0] || null;
@@ -154,8 +147,7 @@ function contentOf({ text, type, initial, source, file, notEditable }) {
 
 /**
  * Builds a write. A node stores only the metadata that a write sends, so the write repeats it.
- * @param {OpenObject} object
- * @returns {Content & {headers: Object<string, string>, forecast: import("./expiry.js").Forecast, command: string, isValid: boolean}}
+ * @type {(object: OpenObject) => Content & {headers: Object<string, string>, forecast: import("./expiry.js").Forecast, command: string, isValid: boolean}}
  */
 function planWrite(object) {
   const { draft, read, bucketTTL } = object, { ttl, keepExpiry: keep } = draft, content = contentOf(draft), current = currentExpiry(object);

@@ -49,9 +49,7 @@ export function openKeys(bucket) {
 
 /**
  * Loads the sizes and expiry times from /cluster/explain, whose response has no values, and then the preview.
- * @param {import("./listing.js").Entry} entry
- * @param {AbortSignal} signal
- * @returns {Promise<KeyDetails>}
+ * @type {(entry: import("./listing.js").Entry, signal: AbortSignal) => Promise<KeyDetails>}
  */
 async function loadDetails(entry, signal) {
   const path = `${listing.path}/${entry.encoded}`;
@@ -65,12 +63,7 @@ async function loadDetails(entry, signal) {
   return { versions, preview: isDotSegment(entry.name) ? "No preview" : await loadPreview(path, newest, signal) };
 }
 
-/**
- * @param {string} path
- * @param {Version} version
- * @param {AbortSignal} signal
- * @returns {Promise<Preview>}
- */
+/** @type {(path: string, version: Version, signal: AbortSignal) => Promise<Preview>} */
 async function loadPreview(path, version, signal) {
   const typed = hasDataType(version) && await loadTypedPreview(path, signal);
   if (typed) return typed;
@@ -93,10 +86,7 @@ async function loadTypedPreview(path, signal) {
   return { value: escapeInvisible(text) + (truncated && !/[\]}]$/.test(text) ? "…" : "") };
 }
 
-/**
- * @param {Version[]} values
- * @returns {unknown} When the key expires, which is when the last of its siblings does.
- */
+/** @type {(values: Version[]) => unknown} When the key expires, which is when the last of its siblings does. */
 function expiryCell(values) {
   if (values.some((value) => !value.expires)) return h("span.soft", "Never");
   const time = new Date(Math.max(...values.map((value) => Date.parse(value.expires))));

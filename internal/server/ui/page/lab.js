@@ -11,6 +11,8 @@ import { fetchExplanation, replicaDiagram, withoutTombstones } from "./replicas.
 import { nodeCircle } from "./ring-diagram.js";
 import { isUp, scheduleRender, state } from "./state.js";
 
+/** @typedef {import("./api.js").ApiResponse} ApiResponse */
+
 /**
  * @typedef {object} StepResult The outcome of one request or observation of the tutorial.
  * @property {boolean} ok Whether the outcome is the one that the step teaches.
@@ -34,7 +36,7 @@ let countersWhileDown = new Map();
 /** @returns {Promise<?import("./replicas.js").Explanation>} Inspects the replicas of the tutorial's key without repairing them. */
 const explainKey = () => fetchExplanation(PLACE, { r: 2, w: 2, strict: false });
 
-/** @type {(response: import("./api.js").ApiResponse) => string[]} Returns the texts that a read has found, and keeps them for the legend. */
+/** @type {(response: ApiResponse) => string[]} Returns the texts that a read has found, and keeps them for the legend. */
 function rememberValues(response) {
   const values = response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
   for (const value of values) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
@@ -54,7 +56,7 @@ async function refreshKey() {
 
 // Fault injection.
 
-/** @type {(operation: string, body?: object) => Promise<import("./api.js").ApiResponse>} Sends POST /chaos/OPERATION, and then polls. */
+/** @type {(operation: string, body?: object) => Promise<ApiResponse>} Sends POST /chaos/OPERATION, and then polls. */
 async function runChaosOperation(operation, body = {}) {
   const path = `/chaos/${operation}`, request = jsonRequest(body);
   lab.busy = true;
@@ -121,10 +123,7 @@ const MAX_LABELS = 10;
 
 /**
  * Draws the links between the nodes. Each line is a button that cuts the link, or ends all cuts.
- * @param {{name: string, state: string}[]} nodes
- * @param {{from: string, to: string}[]} cuts
- * @param {import("./latency.js").Link[]} delays
- * @returns {SVGElement}
+ * @type {(nodes: {name: string, state: string}[], cuts: {from: string, to: string}[], delays: import("./latency.js").Link[]) => SVGElement}
  */
 function linkDiagram(nodes, cuts, delays) {
   const positions = nodes.map((_, i) => { const a = i * 2 * Math.PI / nodes.length; return [Math.sin(a) * 92, -Math.cos(a) * 92]; });
@@ -271,7 +270,7 @@ const STEPS = [
 
 /**
  * 409 counts as a success, because it means that the node is already in the requested state.
- * @type {(response: import("./api.js").ApiResponse, successText: string) => StepResult}
+ * @type {(response: ApiResponse, successText: string) => StepResult}
  */
 const chaosResult = (response, successText) => ({ ok: response.status === 200 || response.status === 409, line: response.status === 200 ? successText : errorMessage(response), curl: lab.lastCommand });
 

@@ -28,12 +28,7 @@ const selected = { from: "", to: "" };
 /** @type {(delay: Delay) => string} Returns "20 ms" or "20 ± 5 ms". */
 export const formatDelay = (delay) => `${+delay.round_trip_ms.toFixed(3)}${delay.jitter_ms ? ` ± ${+delay.jitter_ms.toFixed(3)}` : ""} ms`;
 
-/**
- * @param {string[]} names
- * @param {boolean} busy
- * @param {Operate} operate
- * @returns {HTMLElement}
- */
+/** @type {(names: string[], busy: boolean, operate: Operate) => HTMLElement} */
 function delayForm(names, busy, operate) {
   if (!names.includes(selected.from)) selected.from = names[0];
   const others = names.filter((name) => name !== selected.from);

@@ -40,9 +40,7 @@ export function entryOf(encoded) {
 
 /**
  * Shows the name of an entry as a link. A name that is not UTF-8 is shown percent-encoded, without a link.
- * @param {Entry} entry
- * @param {{type: string, bucket?: string}} parent
- * @returns {HTMLElement}
+ * @type {(entry: Entry, parent: {type: string, bucket?: string}) => HTMLElement}
  */
 export const entryName = ({ name, encoded }, { type, bucket }) => name == null
   ? h("span.name", encoded, h("small", "percent-encoded (not UTF-8)"))

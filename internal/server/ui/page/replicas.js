@@ -40,11 +40,7 @@ import { isUp, state } from "./state.js";
 /** @type {(strict: boolean) => string} */
 const strictQuery = (strict) => strict ? "&sloppy_quorum=false" : "";
 
-/**
- * @param {import("./data.js").Place} place
- * @param {Omit<Quorums, "mode">} quorums
- * @returns {Promise<?Explanation>}
- */
+/** @type {(place: import("./data.js").Place, quorums: Omit<Quorums, "mode">) => Promise<?Explanation>} */
 export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) {
   const names = Object.entries({ type, bucket, key }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
   const explanation = await getJSON(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
@@ -78,10 +74,7 @@ export function mergeReplicas({ owners }) {
   return { clock, live: sorted.map((version, i) => ({ ...version, letter: version.deleted ? "a tombstone" : letter(i) })) };
 }
 
-/**
- * @param {Dot} dot
- * @returns {?string} The node that coordinated the write, or null if that process is no longer running.
- */
+/** @type {(dot: Dot) => ?string} The node that coordinated the write, or null if that process is no longer running. */
 export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => node.runs?.includes(dot.run))?.name ?? null;
 
 /** @type {(explanation: Explanation) => Prediction} */
@@ -115,12 +108,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
   };
 }
 
-/**
- * Draws the preference list of a key inside the ring.
- * @param {Explanation} explanation
- * @param {DryRun} request
- * @returns {SVGElement}
- */
+/** @type {(explanation: Explanation, request: DryRun) => SVGElement} Draws the preference list of a key inside the ring. */
 export function replicaDiagram({ owners, preference, live, partition }, { asked: contacted, stand_ins: fallbacks }) {
   const contentsOf = (owner) => owner.error || !isUp(owner.name) ? "" : owner.missing ? "empty"
     : live.filter((version) => holds(owner, version)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
@@ -138,10 +126,7 @@ export function replicaDiagram({ owners, preference, live, partition }, { asked:
 
 /**
  * Shows the replicas of a key, and lets the user try other quorums.
- * @param {import("./object.js").OpenObject} object
- * @param {boolean} joinsSiblings
- * @param {(change: Partial<Quorums>) => void} setQuorums
- * @returns {HTMLElement}
+ * @type {(object: import("./object.js").OpenObject, joinsSiblings: boolean, setQuorums: (change: Partial<Quorums>) => void) => HTMLElement}
  */
 export function replicasPanel(object, joinsSiblings, setQuorums) {
   const { explanation, path, dataType, quorums: { mode, r, w, strict } } = object, { n, partition, owners } = explanation;

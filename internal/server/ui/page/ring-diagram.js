@@ -118,9 +118,7 @@ export const nodeCircle = ({ name, title, contents, role }, position, r) =>
 
 /**
  * Draws a circle for each node in a key's preference list, with a line to the key's partition.
- * @param {number} partition
- * @param {Circle[]} nodes
- * @returns {unknown[]}
+ * @type {(partition: number, nodes: Circle[]) => unknown[]}
  */
 export function preferenceListMarkers(partition, nodes) {
   const start = angleOf(partition + .5), radius = INNER_RADIUS - 42;

@@ -37,10 +37,7 @@ export function ringPanel(highlighted) {
       levels.map((partitions, replicasUp) => partitions.length > 0 && levelButton(partitions, replicasUp)).reverse()));
 }
 
-/**
- * @param {?string} highlighted
- * @returns {[text: string, style: string][]}
- */
+/** @type {(highlighted: ?string) => [text: string, style: string][]} */
 function centreLines(highlighted) {
   const { ring, hoveredPartition, cluster: { members } } = state;
   if (hoveredPartition != null) {
@@ -60,8 +57,7 @@ function centreLines(highlighted) {
 /**
  * Draws a circle for each node. A node that is not available is filled and has a cross, and a node that is joining or leaving has a
  * dashed outline, so that neither depends on colour.
- * @param {?string} highlighted
- * @returns {SVGElement}
+ * @type {(highlighted: ?string) => SVGElement}
  */
 function nodeMarkers(highlighted) {
   const all = sortedMembers().map((member) => ({ name: member.name, ...stateOf(member) }));

@@ -126,11 +126,7 @@ function flagView(scope, enabled) {
 
 /**
  * Shows one page of the elements of a set or the fields of a map. A longer list gets a filter and buttons for paging.
- * @param {Scope} scope
- * @param {string[]} names
- * @param {"elements" | "fields"} noun
- * @param {(name: string) => HTMLElement} rowOf
- * @returns {unknown}
+ * @type {(scope: Scope, names: string[], noun: "elements" | "fields", rowOf: (name: string) => HTMLElement) => unknown}
  */
 function pagedList(scope, names, noun, rowOf) {
   const [filter, setFilter] = control(scope, "filter", ""), [wanted, setPage] = control(scope, "page", 0);
@@ -209,8 +205,7 @@ const VIEWS = {
 
 /**
  * Shows the value of a key. A key that does not exist has the same controls, and its first update creates it.
- * @param {import("./object.js").OpenObject} object
- * @returns {HTMLElement}
+ * @type {(object: import("./object.js").OpenObject) => HTMLElement}
  */
 export function typedPanel({ dataType: { name, legacy }, read: { typed: { value, expires } }, updater, isSending }) {
   const label = `${legacy ? "Riak 1.4 " : ""}${TYPE_LABELS[name]}`, exists = value != null;
