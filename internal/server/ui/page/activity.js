@@ -1,6 +1,6 @@
 // Background work: a membership change, the throttle, repair tasks and recent events.
 
-import { h, section, softText, swatch } from "./dom.js";
+import { h, section, swatch } from "./dom.js";
 import { formatCount, formatDuration, formatSubject, formatTime, plural } from "./format.js";
 import { currentReports, hintsByOwner } from "./members.js";
 import { isUp, state } from "./state.js";
@@ -21,7 +21,7 @@ import { isUp, state } from "./state.js";
  * @property {?number} left
  * @property {?number} seconds_left
  *
- * @typedef {import("./members.js").Report} Report
+ * @import { Report } from "./members.js"
  * @typedef {{name: string, text: string, done?: number, total?: number}} Task
  */
 
@@ -47,7 +47,7 @@ export function rebalancingPanel(change) {
     hasProgress && progressBar("Rebalancing", copies - left, copies),
     h("div.bar",
       h("p", hasProgress ? `${formatCount(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}` : waits),
-      softText(`Throttle: ${operatorLimit()}`)));
+      h("p.soft", `Throttle: ${operatorLimit()}`)));
 }
 
 /** @returns {string} What an operator has set with "cartwheel cluster throttle" or "cartwheel cluster pause". */
@@ -119,5 +119,5 @@ export function eventList(node) {
   return section(null, "Events",
     events.length ? h("ol.events", events.map((event) =>
       h("li", h("time", formatTime(event.t)), swatch(event.node), `${event.node} ${event.text}`)))
-      : softText("There were no events in the last 15 minutes."));
+      : h("p.soft", "There were no events in the last 15 minutes."));
 }

@@ -1,13 +1,14 @@
 // The entry point of the web console. It maps the URL fragment to a view, and renders the header and that view.
 //
-// poll.js copies the cluster's status into state.js. Any change calls scheduleRender, which runs render below. A view is a function
-// that builds elements from the state, and dom.js patches them into the document. The views are cluster.js, node.js, data.js and
-// lab.js, and all requests go through api.js. No module may import this one, and a test rejects import cycles.
+// poll.js copies the cluster's status into state.js. Every input, every request below /v1 and any other change calls scheduleRender,
+// which runs render below. A view is a function that builds elements from the state, and dom.js patches them into the document. The views
+// are cluster.js, node.js, data.js and lab.js, and all requests go through api.js. No module may import this one, and a test rejects
+// import cycles.
 
 import { session, signInView, signOut } from "./auth.js";
 import { clusterView } from "./cluster.js";
 import { dataView, openData } from "./data.js";
-import { button, h, patchChildren, softText } from "./dom.js";
+import { button, h, patchChildren } from "./dom.js";
 import { formatDuration } from "./format.js";
 import { assessHealth } from "./health.js";
 import { labView } from "./lab.js";
@@ -48,7 +49,7 @@ function render() {
   patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p.notice.warn", text)));
   patchChildren(document.getElementById("main"), session.signInRequired ? signInView(() => { applyRoute(); poll(); })
     : state.cluster || state.disconnectedSince ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](health)
-      : softText("Connecting to the node…"));
+      : h("p.soft", "Connecting to the node…"));
   document.title = session.signInRequired || health.level === "good" ? "Cartwheel" : `${health.short} – Cartwheel`;
   if (announcedTitle !== health.title) document.getElementById("announcer").textContent = announcedTitle = health.title;
 }
@@ -78,6 +79,7 @@ try { dataset.theme = localStorage.getItem("cartwheel-theme") ?? ""; } catch { /
 document.querySelector(".skip").onclick = (event) => { event.preventDefault(); document.getElementById("main").focus(); };
 addEventListener("hashchange", () => { applyRoute(); scrollTo(0, 0); });
 document.addEventListener("visibilitychange", () => { if (!document.hidden) poll(); });
+for (const type of ["click", "input", "change", "submit"]) addEventListener(type, scheduleRender, true);
 setRenderer(render);
 applyRoute();
 poll();

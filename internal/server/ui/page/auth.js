@@ -1,7 +1,7 @@
 // Signs the user in and out. The token is kept in this tab's sessionStorage, because a browser would also send a cookie with
 // requests from other sites.
 
-import { errorText, form, h, softText } from "./dom.js";
+import { errorText, form, h } from "./dom.js";
 
 const STORAGE_KEY = "cartwheel-token";
 
@@ -47,7 +47,7 @@ export function signInView(afterSubmit) {
   }
   return form({ class: "sign-in" }, signIn,
     h("h1", "Sign in with a token"),
-    softText("This cluster requires authentication. The initial admin token is in the file ", h("code", "admin.token"), ". To create more tokens, run ", h("code", "cartwheel token add"), "."),
+    h("p.soft", "This cluster requires authentication. The initial admin token is in the file ", h("code", "admin.token"), ". To create more tokens, run ", h("code", "cartwheel token add"), "."),
     isSecureContext ? [
       h("label", "Token", h("input", { name: "token", type: "password", required: true, autofocus: true, autocomplete: "off" })),
       errorText(session.error),

@@ -2,11 +2,10 @@
 
 import { bucketsPath, dataLink, errorMessage, getJSON, isDotSegment, parseJSON, sendRequest } from "./api.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
-import { dropdown, h, table } from "./dom.js";
+import { dropdown, h } from "./dom.js";
 import { escapeInvisible, formatCount } from "./format.js";
 import { KeyCount, Listing, PAGE_SIZE, entryName } from "./listing.js";
 import { durationLabel, keepsSiblings, propsView } from "./props.js";
-import { scheduleRender } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
@@ -38,7 +37,7 @@ class AllBuckets extends Listing {
     while (remaining.length && entries.length < PAGE_SIZE && !signal.aborted) {
       const [name] = remaining;
       const page = await super.fetchPage(continuation, signal, {
-        path: bucketsPath(name), limit: PAGE_SIZE - entries.length, subject: `buckets of the type “${escapeInvisible(name)}”`, isBuiltIn: BUILT_IN_TYPES.has(name) });
+        place: { type: name }, limit: PAGE_SIZE - entries.length, subject: `buckets of the type “${escapeInvisible(name)}”` });
       entries.push(...page.entries.map((entry) => ({ ...entry, type: name })));
       errors.push(...page.errors);
       urls.push(...page.urls);
@@ -52,11 +51,10 @@ class AllBuckets extends Listing {
 /** @param {string} bucketType An address without a type has the type "default", and shows the buckets of all types. */
 export async function openBuckets(bucketType) {
   const BucketListing = bucketType === "default" ? AllBuckets : Listing;
-  if (bucketType !== type) listing = new BucketListing("buckets", bucketsPath(bucketType), loadDetails, BUILT_IN_TYPES.has(bucketType));
+  if (bucketType !== type) listing = new BucketListing({ type: bucketType }, loadDetails);
   type = bucketType;
   listing.load();
   types = [...new Set(["default", ...(await getJSON("/v1/types"))?.types || [], ...BUILT_IN_TYPES.keys()])];
-  scheduleRender();
 }
 
 /** @type {(entry: import("./listing.js").Entry, signal: AbortSignal) => Promise<{props?: Object<string, any>, keys?: KeyCount}>} */
@@ -96,8 +94,6 @@ export function bucketsView() {
   return h("div", { class: type !== "default" && "with-side" },
     h("section.listing",
       h("div.bar", listing.toolbar(), types.length > 1 && typeSelect),
-      listing.errorsView(),
-      listing.entries?.length > 0 && table("buckets", COLUMNS, listing.entries.map(bucketRow)),
-      listing.footer("There are no buckets yet. A bucket appears when you write its first key, which you can do with the form above.")),
+      listing.view(COLUMNS, bucketRow, "There are no buckets yet. A bucket appears when you write its first key, which you can do with the form above.")),
     type !== "default" && propsView({ type, bucket: "" }));
 }

@@ -1,11 +1,11 @@
 // The causal history of a key: a diagram of its vector clock, with one row for each coordinator.
 
-import { h, section, softText, svg } from "./dom.js";
+import { h, section, svg } from "./dom.js";
 import { formatList } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
 import { colourClass } from "./state.js";
 
-/** @typedef {import("./replicas.js").Explanation} Explanation */
+/** @import { Explanation } from "./replicas.js" */
 
 const WIDTH = 400, TOP = 40, ROW_HEIGHT = 34, STEP = 34;
 const SUPERSEDED_X = 174, CURRENT_X = 226, NEXT_X = 350;
@@ -66,10 +66,10 @@ export function causalityPanel(explanation, lastWriteWins) {
     }),
   ];
   const text = summaryText(live, lastWriteWins);
-  return section("causality", "Causal history", softText(text),
+  return section("causality", "Causal history", h("p.soft", text),
     svg("svg.graph", { viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} Your write would supersede the current versions.` },
       [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
         .map(([label, x, anchor]) => svg("text.axis", { x, y: 14, "text-anchor": anchor }, label)),
       edges, rows.map(drawRow), svg("circle.next-write", { cx: next[0], cy: next[1], r: 12 })),
-    softText(h("small", "A line connects a write to the versions that it supersedes.")));
+    h("p.soft", h("small", "A line connects a write to the versions that it supersedes.")));
 }

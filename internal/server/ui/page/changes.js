@@ -3,7 +3,7 @@
 import { bucketPath, curlCommand, decodeJSON, errorMessage, recordWarning, urlVia } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { confirmAction } from "./confirm.js";
-import { button, commandBox, errorText, h, softText, statusText, table } from "./dom.js";
+import { button, commandBox, errorText, h, table } from "./dom.js";
 import { formatCount, formatTime, plural } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
 import { scheduleRender } from "./state.js";
@@ -140,9 +140,9 @@ export function changesView(place) {
   });
   return h("section.listing.live", { "data-key": path },
     h("div.bar", h("h2", "Live changes"), button(label, onclick)),
-    isOff ? statusText("The change feed of this bucket is off.")
-      : error ? errorText(error) : !!running && statusText(status),
+    isOff ? h("p.soft", { role: "status" }, "The change feed of this bucket is off.")
+      : error ? errorText(error) : !!running && h("p.soft", { role: "status" }, status),
     total > 0 && table("changes", ["Key", "Change", "Received"], changes.map(row)),
-    total > MAX_ROWS && softText(`The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
+    total > MAX_ROWS && h("p.soft", `The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
     !!running && commandBox(feed.command));
 }

@@ -50,7 +50,7 @@ function nodesTable() {
 }
 
 /** @type {(main: unknown, detail: unknown) => unknown[]} A cell with a second line in small print. */
-const twoLines = (main, detail) => [main, detail ? h("small", detail) : null];
+const twoLines = (main, detail) => [main, !!detail && h("small", detail)];
 
 /**
  * @param {import("./members.js").Member} member
@@ -67,7 +67,7 @@ function memberRow(member, hints) {
   return {
     attributes: { "data-key": name, class: !up && "down", onpointerenter: highlight, onpointerleave: unhighlight },
     cells: [
-      [link, member.zone ? h("span.zone", member.zone) : null, h("small", member.http)],
+      [link, !!member.zone && h("span.zone", member.zone), h("small", member.http)],
       twoLines(stateBadge(stateOf(member)), up ? report.started && `uptime ${formatDuration(state.now - report.started)}` : report.seen && `seen ${formatDuration(state.now - report.seen)} ago`),
       twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "replica")),
       formatCount(report.keys),

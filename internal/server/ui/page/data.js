@@ -2,7 +2,7 @@
 
 import { dataLink, isDotSegment, shellQuote } from "./api.js";
 import { bucketsView, openBuckets } from "./buckets.js";
-import { commandBox, dropdown, form, h, inlineField, softText } from "./dom.js";
+import { commandBox, dropdown, form, h, inlineField } from "./dom.js";
 import { formatName } from "./format.js";
 import { keysView, openKeys } from "./keys.js";
 import { cancelListing } from "./listing.js";
@@ -69,6 +69,6 @@ function shellAdvice() {
   // Without "--", a name that starts with a dash would be read as a flag.
   const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
   return h("section.stack",
-    softText("The console cannot open a type, bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
+    h("p.soft", "The console cannot open a type, bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
     commandBox(words.map(shellQuote).join(" ")));
 }

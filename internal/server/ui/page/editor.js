@@ -3,17 +3,17 @@
 import { curlCommand, dataLink, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { canCompress, charsetOf, compress, encodeText, restoreLineEndings } from "./content.js";
-import { button, checkbox, commandBox, dropdown, errorText, h, memo, outcomeText, section, softText, textField } from "./dom.js";
+import { button, checkbox, commandBox, dropdown, errorText, h, memo, outcomeText, section, textField } from "./dom.js";
 import { forecastView, forecastWrite } from "./expiry.js";
 import { keepFocusNearby } from "./focus.js";
 import { formatBytes, formatName } from "./format.js";
 import { isJSON, mergeMetadata, suggestMerge } from "./merge.js";
-import { scheduleRender, zoneQuorums } from "./state.js";
+import { zoneQuorums } from "./state.js";
 import { renderingOf } from "./values.js";
 
 /**
- * @typedef {import("./object.js").OpenObject} OpenObject
- * @typedef {import("./values.js").Value} Value
+ * @import { OpenObject } from "./object.js"
+ * @import { Value } from "./values.js"
  *
  * @typedef {object} Draft The contents of the form.
  * @property {string} id Makes the browser replace the fields when the draft is replaced.
@@ -84,7 +84,6 @@ function editDraft(object, draft, change) {
   object.draft = Object.assign(draft, change, { changes: { ...draft.changes, ...change }, edits: ++editsMade });
   object.draft = draftAfterRead(object);
   object.outcome = null;
-  scheduleRender();
 }
 
 /** @type {(object: OpenObject, sibling: Value, label: string) => void} */
@@ -92,7 +91,6 @@ export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edits ? object.draft : undefined);
   object.draft = { ...newDraft(object.read, [sibling]), origin: `This is a copy of ${label}.`, isChosen: true, previous };
   if (previous) editDraft(object, object.draft);
-  scheduleRender();
 }
 
 /** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
@@ -187,16 +185,6 @@ function writeQuestion(object, { note, forecast, command }) {
   };
 }
 
-/**
- * Runs a write or delete, during which the form sends no other, and shows its outcome.
- * @type {(object: OpenObject, run: () => Promise<OpenObject["outcome"]>) => Promise<void>}
- */
-async function exclusively(object, run) {
-  object.isSending = true;
-  scheduleRender();
-  try { object.outcome = await run(); } finally { object.isSending = false; }
-}
-
 /** @type {(object: OpenObject, response: import("./api.js").ApiResponse) => Promise<OpenObject["outcome"]>} Reloads the object after a success. */
 async function outcomeOf(object, response) {
   if (response.status !== 204) return { ok: false, text: describeConflict(response) || describeFailure(response) };
@@ -209,7 +197,7 @@ async function outcomeOf(object, response) {
 async function deleteKey(object) {
   const url = writeURL(object), request = { headers: contextHeader(object) };
   if (!await confirmAction({ ...DELETE_QUESTION, place: object.place, command: curlCommand("DELETE", url, request) })) return;
-  await exclusively(object, async () => outcomeOf(object, await sendRequest("DELETE", url, request)));
+  await object.exclusively(async () => outcomeOf(object, await sendRequest("DELETE", url, request)));
 }
 
 /** @type {(object: OpenObject) => Promise<void>} */
@@ -218,7 +206,7 @@ async function writeDraft(object) {
   const plan = planWrite(object), { headers, body, encoding, needsCompression } = plan;
   if (!plan.isValid || !await confirmAction({ ...writeQuestion(object, plan), place: object.place })) return;
 
-  await exclusively(object, async () => {
+  await object.exclusively(async () => {
     await object.readBucket();
     const isAsConfirmed = object.draft === draft && planWrite(object).forecast.text === plan.forecast.text;
     if (!isAsConfirmed) return { ok: false, text: "Nothing was written, because the value or its expiry time has just changed. Check the form, and write again." };
@@ -312,12 +300,12 @@ export function editorPanel(object) {
       : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
         : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
   return section("editor", title,
-    draft.origin && softText(draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
+    draft.origin && h("p.soft", draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
     fileField(object),
     optionFields(object),
     draft.type.includes("json") && !draft.notEditable && !draft.file && !isJSON(draft.text) && errorText("The value is not valid JSON."),
-    error ? errorText(error) : !!note && softText(note),
+    error ? errorText(error) : !!note && h("p.soft", note),
     forecastView(forecast),
     !draft.ttl && currentExpiry(object) && checkbox("Keep the current expiry time", draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry })),
     headers.has("X-Cartwheel-Context") && checkbox("Send the context", !draft.blind, (checked) => editDraft(object, draft, { blind: !checked }), contextHelp),

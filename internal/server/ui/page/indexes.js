@@ -2,15 +2,15 @@
 
 import { bucketPath, curlCommand, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { button, commandBox, errorText, form, h, inlineField, statusText, table, textField } from "./dom.js";
+import { button, commandBox, errorText, form, h, inlineField, table, textField } from "./dom.js";
 import { escapeInvisible, formatName } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
-import { scheduleRender, state } from "./state.js";
+import { state } from "./state.js";
 
 const PAGE_SIZE = 25, RELOAD_INTERVAL_MS = 4000;
 
 /**
- * @typedef {import("./data.js").Place} Place
+ * @import { Place } from "./data.js"
  *
  * @typedef {object} Panel
  * @property {string} path The route of the bucket's indexes.
@@ -31,17 +31,14 @@ async function loadIndexes(target) {
   const response = await sendRequest("GET", target.path), indexes = parseJSON(response)?.indexes;
   const error = indexes || isMissing(response) ? "" : `The indexes could not be loaded: ${errorMessage(response)}`;
   Object.assign(target, { indexes: indexes ?? {}, error, reloadAt: Date.now() + RELOAD_INTERVAL_MS });
-  scheduleRender();
 }
 
 /** @type {(query: string, continuation?: string) => Promise<void>} */
 async function loadHits(query, continuation) {
   const page = panel.page = { query, url: query + (continuation ? `&continuation=${encodeURIComponent(continuation)}` : "") };
-  scheduleRender();
   const response = await sendRequest("GET", page.url), body = parseJSON(response);
   if (body?.results) Object.assign(page, { hits: body.results.flatMap(Object.entries), next: body.continuation });
   else page.error = `The query failed${response.status ? ` with status ${formatStatus(response)}` : ""}: ${errorMessage(response)}`;
-  scheduleRender();
 }
 
 /** @param {Object<string, HTMLInputElement>} inputs */
@@ -49,7 +46,6 @@ function queryIndex({ index, from, to }) {
   const segments = [index.value, from.value, to.value || from.value];
   if (segments.some(isDotSegment)) panel.page = { error: "Browsers remove “.” and “..” from a URL. Use “cartwheel query” for these terms." };
   else loadHits(`${panel.path}/${segments.map(encodeURIComponent).join("/")}?return_terms=true&max_results=${PAGE_SIZE}&encoding=url`);
-  scheduleRender();
 }
 
 /** @type {(place: Place) => unknown[]} */
@@ -58,7 +54,7 @@ function hitsView(place) {
   const row = ([term, key]) => ({ cells: [entryName(entryOf(key), place), h("bdi", formatName(entryOf(term).name ?? term))] });
   return [
     error ? errorText(error) : hits?.length ? table("hits", ["Key", "Term"], hits.map(row))
-      : statusText(hits ? "No further keys match." : "Loading…"),
+      : h("p.soft", { role: "status" }, hits ? "No further keys match." : "Loading…"),
     !!next && h("div.actions", button("Next hits", () => loadHits(query, next))),
     url && commandBox(curlCommand("GET", url)),
   ];
@@ -91,7 +87,6 @@ async function addIndex(place, inputs) {
   const details = [`The nodes will read every value of the bucket to index the field “${escapeInvisible(pointer)}”. Queries of the index fail until it is ready.`];
   if (!await confirmAction({ title: `Add the index ${escapeInvisible(name)}?`, place, details, label: "Add" })) return;
   Object.assign(target, { isAdding: true, addError: "" });
-  scheduleRender();
   target.addError = await declareIndex(place, name, pointer);
   target.isAdding = false;
   if (!target.addError) inputs.field.form.reset();
@@ -117,8 +112,7 @@ export function indexesView(place) {
   if (path !== panel?.path) panel = { path, indexes: {}, reloadAt: 0 };
   if (Date.now() > panel.reloadAt) loadIndexes(panel);
   const indexes = Object.entries(panel.indexes);
-  return h("section.listing.indexes", { "data-key": path },
-    h("h2", "Secondary indexes"),
+  return h("section.listing.indexes", { "data-key": path }, h("h2", "Secondary indexes"),
     errorText(panel.error),
     indexes.length > 0 && table("declared", ["Index", "JSON Pointers", "State"], indexes.map(([name, { from, state: progress, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[progress] ?? `Building, ${Math.floor(100 * done)}%`] }))),

@@ -1,13 +1,13 @@
 // The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
 
-import { bucketPath, errorMessage, isDotSegment, parseJSON, sendRequest } from "./api.js";
+import { errorMessage, isDotSegment, parseJSON, sendRequest } from "./api.js";
 import { changesView } from "./changes.js";
 import { decodeText } from "./content.js";
 import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
-import { h, section, table } from "./dom.js";
+import { h, section } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDate, formatDuration } from "./format.js";
 import { indexesView } from "./indexes.js";
-import { KeyCount, Listing, entryName } from "./listing.js";
+import { KeyCount, Listing, entryName, listPath } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
 import { mergeReplicas, withoutTombstones } from "./replicas.js";
 import { state } from "./state.js";
@@ -27,7 +27,7 @@ const COLUMNS = [
 ];
 
 /**
- * @typedef {import("./replicas.js").Version} Version
+ * @import { Version } from "./replicas.js"
  * @typedef {{value: string} | string} Preview Either the start of the value or a note about it.
  * @typedef {{versions?: Version[], preview: Preview}} KeyDetails
  */
@@ -36,14 +36,13 @@ const COLUMNS = [
 let place;
 /** @type {Listing} */
 let listing;
-/** @type {KeyCount} The count belongs to one version of the list, which is identified by its entries. */
-let keyCount, countedEntries;
+/** @type {KeyCount} The count belongs to one version of the list, which is identified by its page. */
+let keyCount, countedPage;
 
 /** @param {import("./data.js").Place} bucket */
 export function openKeys(bucket) {
-  const path = `${bucketPath(bucket)}/keys`;
   place = bucket;
-  if (path !== listing?.path) listing = new Listing("keys", path, loadDetails, BUILT_IN_TYPES.has(bucket.type));
+  if (listPath(place) !== listing?.path) listing = new Listing(place, loadDetails);
   listing.load();
 }
 
@@ -117,13 +116,12 @@ function keyRow(entry, showsSiblings) {
 /** @returns {HTMLElement} */
 export function keysView() {
   const properties = propsView(place), props = currentProps();
-  if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("keys=count")), listing.entries];
+  if (!keyCount || countedPage !== listing.page) [keyCount, countedPage] = [new KeyCount(listing.url("keys=count")), listing.page];
   const hasOnlyTypedValues = props ? !!props.datatype : BUILT_IN_TYPES.has(place.type); // Such values have no index terms.
   return h("div.stack",
     section("listing", "Keys",
       listing.toolbar(),
-      listing.errorsView(),
-      listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
+      listing.view(COLUMNS, (entry) => keyRow(entry, !props || keepsSiblings(props)),
+        "This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
     h("div.with-side", h("div.stack", !hasOnlyTypedValues && indexesView(place), changesView(place)), properties));
 }

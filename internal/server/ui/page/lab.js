@@ -1,7 +1,7 @@
 // The Lab view, which has a tutorial on quorums and the controls for fault injection. It needs "cartwheel dev --chaos".
 
 import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, jsonRequest, keyPath, parseJSON, parseSiblings, parseValue, sendRequest } from "./api.js";
-import { button, commandBox, errorText, h, section, softText, svg, swatch } from "./dom.js";
+import { button, commandBox, errorText, h, section, svg, swatch } from "./dom.js";
 import { keepFocus, keepFocusNearby } from "./focus.js";
 import { formatList } from "./format.js";
 import { awaitRepair, readRepairCounters } from "./lab-repair.js";
@@ -11,7 +11,7 @@ import { fetchExplanation, replicaDiagram, withoutTombstones } from "./replicas.
 import { nodeCircle } from "./ring-diagram.js";
 import { isUp, scheduleRender, state } from "./state.js";
 
-/** @typedef {import("./api.js").ApiResponse} ApiResponse */
+/** @import { ApiResponse } from "./api.js" */
 
 /**
  * @typedef {object} StepResult The outcome of one request or observation of the tutorial.
@@ -102,11 +102,11 @@ const splitButtons = (names) => Array.from({ length: Math.floor(names.length / 2
 
 /** @returns {HTMLElement} */
 function faultPanel() {
-  const { nodes, cuts } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
+  const { nodes } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
   const nodeButton = (name, operation, node) => button(name, () => operate(operation, { node }), { disabled: lab.busy, "aria-label": `${name} ${node}` });
   return h("section.faults",
     h("div.bar", h("h2", "Inject faults"), button("Heal all", () => keepFocusNearby(healAll), { disabled: !hasFaults || lab.busy })),
-    linkDiagram(nodes, cuts, state.chaos.links),
+    linkDiagram(state.chaos),
     h("small", "Click a link to partition two nodes from each other."),
     h("div.actions", splitButtons(nodes.map((n) => n.name))),
     h("ul.nodes", nodes.map((n) => h("li",
@@ -123,9 +123,9 @@ const MAX_LABELS = 10;
 
 /**
  * Draws the links between the nodes. Each line is a button that cuts the link, or ends all cuts.
- * @type {(nodes: {name: string, state: string}[], cuts: {from: string, to: string}[], delays: import("./latency.js").Link[]) => SVGElement}
+ * @type {(chaos: import("./latency.js").ChaosState) => SVGElement}
  */
-function linkDiagram(nodes, cuts, delays) {
+function linkDiagram({ nodes, cuts, links: delays }) {
   const positions = nodes.map((_, i) => { const a = i * 2 * Math.PI / nodes.length; return [Math.sin(a) * 92, -Math.cos(a) * 92]; });
   const isCut = (a, b) => cuts.some((c) => c.from === a && c.to === b), lines = [], labels = [];
   const delayOf = new Map(delays.map((d) => [`${d.from} ${d.to}`, d]));
@@ -139,7 +139,7 @@ function linkDiagram(nodes, cuts, delays) {
       labels.push(svg("text.round-trip", { x: x1 + (x2 - x1) * along, y: y1 + (y2 - y1) * along + 4 }, String(+delay.round_trip_ms.toFixed(1))));
     }
     const label = cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`;
-    lines.push(svg("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": label,
+    lines.push(svg("g.wire", { class: cut && "cut", role: "button", tabindex: 0, "aria-label": label,
       onclick: toggle, onkeydown(event) { if (event.key === "Enter" || event.key === " ") { event.preventDefault(); toggle(); } } },
       svg("path.hit", { d: line }), svg("path", { d: line }), svg("title", label)));
   }));
@@ -154,17 +154,17 @@ function linkDiagram(nodes, cuts, delays) {
 const quoteList = (texts) => formatList(texts.map((text) => `“${text}”`));
 
 /**
- * Reads or writes the tutorial's key, with the given node as the coordinator.
- * @type {(node: string, method: string, query: string, options?: {body?: string, context?: ?string}) => Promise<StepResult>}
+ * Reads the tutorial's key, or writes a body to it, with the given node as the coordinator.
+ * @type {(node: string, query: string, options?: {body?: string, context?: ?string}) => Promise<StepResult>}
  */
-async function requestVia(node, method, query, { body, context } = {}) {
-  const headers = { ...(method === "PUT" && { "Content-Type": "text/plain" }), ...(context && { "X-Cartwheel-Context": context }) };
+async function requestVia(node, query, { body, context } = {}) {
+  const method = body ? "PUT" : "GET", headers = { ...(body && { "Content-Type": "text/plain" }), ...(context && { "X-Cartwheel-Context": context }) };
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
   const values = rememberValues(response); // A read for the diagram could cause read repair.
   const ok = response.status === 204 || values.length > 0, found = values.length ? ` with ${quoteList(values)}` : "";
   const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
   return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values,
-    line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${reason}`}`,
+    line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, body ? "write" : "read")}` : `: ${reason}`}`,
     curl: curlCommand(method, PATH + query, { via: node, headers, body, flags: "-si" }) };
 }
 
@@ -173,13 +173,13 @@ async function requestVia(node, method, query, { body, context } = {}) {
  * @type {(node: string, send: (context: string) => Promise<StepResult[]>) => Promise<StepResult[]>}
  */
 async function withContext(node, send) {
-  const read = await requestVia(node, "GET", "?r=2");
+  const read = await requestVia(node, "?r=2");
   return read.context ? send(read.context) : [read];
 }
 
 /** @type {(node: string, ...expected: string[]) => Promise<StepResult>} Reads with R = 2, and succeeds only with the expected values. */
 async function readExpecting(node, ...expected) {
-  const read = await requestVia(node, "GET", "?r=2");
+  const read = await requestVia(node, "?r=2");
   const matches = read.values.every((value) => expected.includes(value)) && expected.every((value) => read.values.includes(value));
   if (!read.ok || matches) return read;
   return { ...read, ok: false, line: `${read.line} This step expects ${quoteList(expected)}. Heal all faults, and start again.` };
@@ -212,7 +212,7 @@ async function whileDown(node, send) {
 /** @type {(node: string) => Promise<StepResult[]>} Shows that a read with R = 2 succeeds, and that a strict read with R = 3 fails. */
 async function compareQuorums(node) {
   const two = await readExpecting(node, "black");
-  const three = await requestVia(node, "GET", "?r=3&sloppy_quorum=false");
+  const three = await requestVia(node, "?r=3&sloppy_quorum=false");
   countersWhileDown = await readRepairCounters();
   return [two, { ...three, ok: three.code === "quorum_not_reached" }];
 }
@@ -233,7 +233,7 @@ const STEPS = [
   { title: "Write with W = 2",
     text: ({ owners }) => `The key “${KEY}” has N = 3 replicas, on ${formatList(owners)}. The coordinator sends the write to all three replicas and responds as soon as W = 2 of them have stored it.`,
     button: "Write “green”",
-    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "green" })] },
+    run: async ({ owners }) => [await requestVia(owners[0], "?w=2", { body: "green" })] },
   { title: "Read from another node",
     text: ({ other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
     button: "Read with R = 2",
@@ -247,7 +247,7 @@ const STEPS = [
       ? "No node stores a hint, because hints need more than N nodes. To see hinted handoff, run “bin/cartwheel dev add” while all nodes are up, and start again."
       : `The fallback node ${other} also stores the write as a hint for ${owners[2]}.`}`,
     button: "Write “black”",
-    run: ({ owners }) => whileDown(owners[2], async () => [await requestVia(owners[0], "PUT", "?w=2", { body: "black" })]) },
+    run: ({ owners }) => whileDown(owners[2], async () => [await requestVia(owners[0], "?w=2", { body: "black" })]) },
   { title: "Try a read with R = 3",
     text: ({ owners }) => `A read with R = 2 returns “black”. A read with a strict quorum of R = 3 fails while ${owners[2]} is down. The more replicas a request requires, the fewer failures it tolerates.`,
     button: "Read with R = 2, then R = 3",
@@ -259,13 +259,13 @@ const STEPS = [
   { title: "Write concurrently",
     text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them as a conflict, with the status 409.`,
     button: "Write both",
-    run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
-      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await readSiblings(owners[0])]) },
+    run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "?w=2", { body: "mint", context }),
+      await requestVia(owners[1], "?w=2", { body: "chai", context }), await readSiblings(owners[0])]) },
   { title: "Resolve the siblings",
     text: "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     button: "Write “mint and chai”",
     run: ({ owners }) => withContext(owners[1], async (context) =>
-      [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context }), await readExpecting(owners[0], "mint and chai")]) },
+      [await requestVia(owners[1], "?w=2", { body: "mint and chai", context }), await readExpecting(owners[0], "mint and chai")]) },
 ];
 
 /**
@@ -277,7 +277,6 @@ const chaosResult = (response, successText) => ({ ok: response.status === 200 ||
 /** @type {(index: number, roles: {owners: string[], other: string}) => Promise<void>} Advances the tutorial if the step succeeds. */
 async function runStep(index, roles) {
   lab.busy = true;
-  scheduleRender();
   const results = await STEPS[index].run(roles);
   lab.results[index] = results;
   lab.busy = false;
@@ -294,7 +293,7 @@ function tutorialPanel(explanation) {
   const resolve = (text) => typeof text === "function" ? text(roles) : text;
   return h("section.tutorial",
     h("h1", "Quorums, step by step"),
-    softText("Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
+    h("p.soft", "Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
     h("ol", STEPS.map((step, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
       h("h2", [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
       i <= lab.step && [i === lab.step && h("p", resolve(step.text)),
@@ -314,7 +313,7 @@ function directionsPanel() {
     state.labURL ? h("p", h("a", { href: state.labURL }, "Open the Lab"), ". It has its own address, so that it keeps working when you kill this node.") : [
       h("p", "This cluster does not allow fault injection. If you started it with “make run”, press Ctrl-C there, which deletes its temporary data, and run this command. A link to the Lab then appears here."),
       commandBox("make run ARGS='--chaos --nodes 4'"),
-      softText("With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
+      h("p.soft", "With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
 }
 
 /** @returns {HTMLElement} */
@@ -322,12 +321,12 @@ export function labView() {
   if (!state.chaos) return directionsPanel();
   if (Date.now() - lab.refreshedAt > 1900) refreshKey();
   const explanation = lab.explanation;
-  if (!explanation) return softText("Loading…");
+  if (!explanation) return h("p.soft", "Loading…");
   const values = withoutTombstones(explanation.live);
   return h("div.lab", tutorialPanel(explanation),
     section("key", `Replicas of the key “${KEY}”`,
       state.ring && replicaDiagram(explanation, explanation.write),
       values.length > 0 && h("p.legend", values.map((version) => h("span", h("b.letter", version.letter), lab.valueTexts.get(version.vtag) ?? "…"))),
-      softText("The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
+      h("p.soft", "The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
     faultPanel());
 }

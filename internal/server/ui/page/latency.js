@@ -1,13 +1,14 @@
 // The Lab's controls for network latency: the preset, and delays on one link or on all links of a node.
 
-import { button, dropdown, form, h, softText } from "./dom.js";
+import { button, dropdown, form, h } from "./dom.js";
 
 /**
  * @typedef {{round_trip_ms: number, jitter_ms: number}} Delay
  * @typedef {Delay & {from: string, to: string}} Link
  * @typedef {Delay & {node: string}} SlowNode
  * @typedef {object} ChaosState The response of GET /chaos.
- * @property {{name: string}[]} nodes
+ * @property {{name: string, state: string}[]} nodes
+ * @property {{from: string, to: string}[]} cuts
  * @property {string} [latency] The preset.
  * @property {Link[]} [delays]
  * @property {SlowNode[]} [slow]
@@ -67,9 +68,9 @@ export function latencyControls(chaos, busy, operate) {
     ...(chaos.slow || []).map((delay) => row(`All links of ${delay.node}`, delay, "slow", { node: delay.node }))];
   return h("div.latency",
     h("h2", "Network latency"),
-    h("div.actions", { role: "group", "aria-label": "Latency preset" }, Object.keys(PRESETS).map((name) =>
+    h("div.actions.tabs", { role: "group", "aria-label": "Latency preset" }, Object.keys(PRESETS).map((name) =>
       button(name, () => operate("latency", { latency: name }), { disabled: busy, "aria-pressed": String(name === preset) }))),
-    softText(PRESETS[preset]),
+    h("p.soft", PRESETS[preset]),
     chaos.nodes.length > 1 && delayForm(chaos.nodes.map((n) => n.name), busy, operate),
     added.length > 0 && h("ul", added));
 }

@@ -1,7 +1,8 @@
 // A list of buckets or keys that is loaded one page at a time, together with the details of each row.
 
-import { curlCommand, dataLink, errorMessage, isMissing, parseJSON, sendRequest } from "./api.js";
-import { button, commandBox, form, h, inlineField, statusText } from "./dom.js";
+import { bucketPath, bucketsPath, curlCommand, dataLink, errorMessage, isMissing, parseJSON, sendRequest } from "./api.js";
+import { BUILT_IN_TYPES } from "./datatypes.js";
+import { button, commandBox, form, h, inlineField, table } from "./dom.js";
 import { formatCount, formatName } from "./format.js";
 import { scheduleRender } from "./state.js";
 
@@ -11,6 +12,8 @@ export const PAGE_SIZE = 25;
 const CONCURRENCY = 3;
 
 /**
+ * @typedef {{type: string, bucket?: string}} Place
+ *
  * @typedef {object} Entry One bucket or key.
  * @property {string} encoded The percent-encoded name, which preserves every byte.
  * @property {?string} name The name, or null if it is not valid UTF-8.
@@ -40,37 +43,32 @@ export function entryOf(encoded) {
 
 /**
  * Shows the name of an entry as a link. A name that is not UTF-8 is shown percent-encoded, without a link.
- * @type {(entry: Entry, parent: {type: string, bucket?: string}) => HTMLElement}
+ * @type {(entry: Entry, parent: Place) => HTMLElement}
  */
 export const entryName = ({ name, encoded }, { type, bucket }) => name == null
   ? h("span.name", encoded, h("small", "percent-encoded (not UTF-8)"))
   : h("a.name", { href: dataLink(type, bucket, name), dir: "auto" }, formatName(name));
 
+/** @type {(place: Place) => string} The route that lists the keys of a bucket, or the buckets of a type. */
+export const listPath = (place) => place.bucket ? `${bucketPath(place)}/keys` : bucketsPath(place.type);
+
 export class Listing {
-  /** @type {?Entry[]} The current page, or null until it has been loaded. */
-  entries = null;
+  /** @type {Page} */
+  page = { entries: [], errors: [], urls: [] };
   prefix = "";
-  /** @type {string[]} */
-  errors = [];
   loading = false;
   /** @type {any[]} The continuation of each page from the first to the current one. */
   #pages = [""];
-  /** The continuation of the next page, or "" on the last page. */
-  #next = "";
-  /** @type {string[]} The requests for the current page. */
-  #urls = [];
 
   /**
-   * @param {"buckets" | "keys"} kind
-   * @param {string} path The route that lists the names.
+   * @param {Place} place
    * @param {(entry: Entry, signal: AbortSignal) => Promise<any>} loadDetails
-   * @param {boolean} isBuiltIn Whether the bucket type is built in. Such a type is empty until its first update creates it.
    */
-  constructor(kind, path, loadDetails, isBuiltIn) {
-    this.kind = kind;
-    this.path = path;
+  constructor(place, loadDetails) {
+    this.place = place;
+    this.kind = place.bucket ? "keys" : "buckets";
+    this.path = listPath(place);
     this.loadDetails = loadDetails;
-    this.isBuiltIn = isBuiltIn;
   }
 
   /** @type {(query: string, path?: string) => string} */
@@ -81,13 +79,13 @@ export class Listing {
   /**
    * @param {any} continuation It is "" for the first page.
    * @param {AbortSignal} signal
-   * @param {{path?: string, limit?: number, subject?: string, isBuiltIn?: boolean}} [source] The subject names the list in an error.
+   * @param {{place?: Place, limit?: number, subject?: string}} [source] The subject names the list in an error.
    * @returns {Promise<Page>}
    */
-  async fetchPage(continuation, signal, { path = this.path, limit = PAGE_SIZE, subject = this.kind, isBuiltIn = this.isBuiltIn } = {}) {
-    const url = this.url(`limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`, path);
+  async fetchPage(continuation, signal, { place = this.place, limit = PAGE_SIZE, subject = this.kind } = {}) {
+    const url = this.url(`limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`, listPath(place));
     const response = await sendRequest("GET", url, { signal }), body = parseJSON(response), page = { entries: [], errors: [], urls: [url] };
-    if (isMissing(response) && isBuiltIn) return page;
+    if (isMissing(response) && BUILT_IN_TYPES.has(place.type)) return page; // Its first update creates such a type.
     if (!body?.[this.kind]) return { ...page, errors: [`The ${subject} could not be listed: ${errorMessage(response)}`] };
     return { ...page, entries: body[this.kind].map(entryOf), next: body.continuation };
   }
@@ -98,17 +96,14 @@ export class Listing {
    */
   async load(pages = this.#pages) {
     cancelListing();
-    const { signal } = controller, continuation = pages.at(-1);
-    Object.assign(this, { loading: true, errors: [] });
-    scheduleRender();
-    const { entries, next, errors, urls } = await this.fetchPage(continuation, signal);
+    const { signal } = controller;
+    this.loading = true;
+    this.page.errors = [];
+    const page = await this.fetchPage(pages.at(-1), signal);
     if (signal.aborted) return;
-    Object.assign(this, { loading: false, entries, errors });
+    Object.assign(this, { loading: false, page });
     this.#pages = pages;
-    this.#urls = urls;
-    this.#next = next || "";
-    scheduleRender();
-    const queue = [...entries];
+    const queue = [...page.entries];
     await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
       while (queue.length && !signal.aborted) {
         const entry = queue.shift(), details = await this.loadDetails(entry, signal);
@@ -129,28 +124,27 @@ export class Listing {
       h("button", "Filter"), button("Refresh", () => this.load()));
   }
 
-  /** @returns {HTMLElement} */
-  errorsView() {
-    return h("div.error.missing", { role: "alert", hidden: !this.errors.length }, this.errors.map((error) => h("p", error)));
-  }
-
   /**
-   * Builds everything below the table: a message if there are no rows, the buttons for paging, and the curl command.
+   * Builds the errors, the table or a message if there are no rows, the buttons for paging, and the curl command.
+   * @param {import("./dom.js").Column[]} columns
+   * @param {(entry: Entry) => import("./dom.js").Row} rowOf
    * @param {string} emptyText The message for an empty list without a prefix.
    * @param {unknown} [extra] Shown next to the range of rows.
    * @returns {unknown[]}
    */
-  footer(emptyText, extra) {
-    const first = (this.#pages.length - 1) * PAGE_SIZE, rows = this.entries?.length;
+  view(columns, rowOf, emptyText, extra) {
+    const { entries, errors, next, urls } = this.page, first = (this.#pages.length - 1) * PAGE_SIZE, rows = entries.length;
     const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${formatCount(first + 1)} to ${formatCount(first + rows)}`;
     const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${formatName(this.prefix)}”.` : emptyText;
     const pageButton = (label, enabled, pages) => button(label, () => this.loading || this.load(pages), { disabled: !enabled });
     return [
+      h("div.error.missing", { role: "alert", hidden: !errors.length }, errors.map((error) => h("p", error))),
+      rows > 0 && table(this.kind, columns, entries.map(rowOf)),
       h("div.bar.pager",
-        statusText(this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
-        (first > 0 || !!this.#next) && h("div.actions",
-          pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
-      this.#urls.length > 0 && commandBox(this.#urls.map((url) => curlCommand("GET", url)).join("\n")),
+        h("p.soft", { role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : !errors.length && empty),
+        (first > 0 || !!next) && h("div.actions",
+          pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", next, [...this.#pages, next]))),
+      urls.length > 0 && commandBox(urls.map((url) => curlCommand("GET", url)).join("\n")),
     ];
   }
 }
@@ -174,10 +168,8 @@ export class KeyCount {
 
   async #request() {
     this.#result = " Counting…";
-    scheduleRender();
     const response = await sendRequest("GET", this.url);
     this.#result = parseJSON(response)?.count ?? null;
     this.#failure = `The keys could not be counted: ${errorMessage(response)}`;
-    scheduleRender();
   }
 }

@@ -6,7 +6,7 @@ import { escapeInvisible } from "./format.js";
 import { textOf } from "./values.js";
 
 /**
- * @typedef {import("./values.js").Value} Value
+ * @import { Value } from "./values.js"
  *
  * @typedef {object} Suggestion
  * @property {string} text

@@ -10,7 +10,7 @@ import { ringPanel } from "./ring.js";
 import { isUp, state } from "./state.js";
 
 /**
- * @typedef {import("./members.js").Member} Member
+ * @import { Member } from "./members.js"
  * @typedef {Partial<import("./members.js").Report>} Report
  */
 

@@ -3,7 +3,7 @@
 import { decodeJSON, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest, storedEncoding } from "./api.js";
 import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchBucket, legacyCounter, readTyped } from "./datatypes.js";
-import { button, errorText, h, memo, softText } from "./dom.js";
+import { button, errorText, h, memo } from "./dom.js";
 import { chooseSibling, draftAfterRead, editorPanel } from "./editor.js";
 import { durationLabel } from "./props.js";
 import { fetchExplanation, holds, replicasPanel, withoutTombstones } from "./replicas.js";
@@ -105,7 +105,6 @@ export class OpenObject {
       this.read = { values: [], ...response, before };
       this.draft = draftAfterRead(this);
     }
-    scheduleRender();
     return ok;
   }
 
@@ -125,6 +124,12 @@ export class OpenObject {
       if (read.typed || !isConclusive(read)) return { ...read, typed: read.typed && { ...read.typed, context: response.headers.get("X-Cartwheel-Context") }, dataType: counter };
     }
     return response;
+  }
+
+  /** @param {() => Promise<OpenObject["outcome"]>} run A write, update or delete, during which the forms send no other. */
+  async exclusively(run) {
+    this.isSending = true;
+    try { this.outcome = await run(); } finally { this.isSending = false; }
   }
 
   /** @returns {ReturnType<typeof fetchBucket>} Also updates bucketTTL. */
@@ -208,8 +213,8 @@ function hasChanged() {
 /** @returns {HTMLElement} */
 export function objectView() {
   const { read, explanation, path, readError, dataType, updater } = object;
-  if (!read) return softText("Loading…");
-  if (read.status === 403) return h("section", errorText(errorMessage(read)), softText("Sign out to use another token."));
+  if (!read) return h("p.soft", "Loading…");
+  if (read.status === 403) return h("section", errorText(errorMessage(read)), h("p.soft", "Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) {
     object.inspectReplicas();
     object.readBucket();
@@ -222,7 +227,7 @@ export function objectView() {
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div.object", { "data-key": path },
     h("section",
-      softText(`${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
+      h("p.soft", `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
       readError && isConclusive(read) && errorText(`The values below are from an earlier read, because the latest read failed: ${readError}`),
       hasChanged() && h("p.notice", { role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),

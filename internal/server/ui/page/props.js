@@ -3,9 +3,9 @@
 import { curlCommand, describeFailure, errorMessage, isMissing, jsonRequest, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
-import { button, commandBox, definitions, dropdown, errorText, h, outcomeText, section, softText, textField } from "./dom.js";
+import { button, checkbox, commandBox, definitions, dropdown, errorText, h, outcomeText, section, textField } from "./dom.js";
 import { escapeInvisible } from "./format.js";
-import { scheduleRender, zoneQuorums } from "./state.js";
+import { zoneQuorums } from "./state.js";
 
 const QUORUMS = ["quorum", "all"], BOOLEANS = [true, false];
 
@@ -81,14 +81,12 @@ async function loadProps(target) {
   target.loadedAt = Date.now();
   const response = await sendRequest("GET", target.path), props = parseJSON(response)?.props;
   Object.assign(target, { props: props ?? target.props, notFound: isMissing(response), loadError: props ? "" : `The properties could not be loaded: ${errorMessage(response)}` });
-  scheduleRender();
 }
 
 /** @type {(method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
 async function changeProps(method, props) {
   const target = panel, request = props && jsonRequest(props);
   Object.assign(target, { busy: true, outcome: null, command: curlCommand(method, target.path, request) });
-  scheduleRender();
   const response = await sendRequest(method, target.path, request), ok = response.status === 204;
   await loadProps(target);
   Object.assign(target, { busy: false, outcome: { ok, text: ok ? "The change has been saved." : describeFailure(response) } });
@@ -119,7 +117,6 @@ async function setProperty(place, name, from, to) {
     details: [changeView(name, from, to), `The change applies immediately to ${reach}.`],
   });
   if (confirmed) await changeProps("PUT", { [name]: to });
-  scheduleRender();
 }
 
 /** @type {(props: Object<string, any>) => string} */
@@ -137,26 +134,26 @@ async function resetProps(place) {
   if (view !== location.hash) return;
   if (error) {
     panel.outcome = { ok: false, text: error };
-    return scheduleRender();
+    return;
   }
   const [{ props }, { props: defaults }] = bodies;
   const differs = (/** @type {string} */ name) => JSON.stringify(valueOf(props, name)) !== JSON.stringify(valueOf(defaults, name));
   const names = Object.keys({ ...defaults, max_value_bytes: null }).filter((name) => RESET_PROPERTIES.includes(name) && differs(name));
   const copied = names.filter((name) => !ACCEPT_DEFAULT.includes(name));
-  const removeAll = h("input", { type: "checkbox" }), keepsN = differs("n_val");
+  const keepsN = differs("n_val");
+  let removeAll = false;
   const details = [
     ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
     !names.length && "The standard properties already have their default values.",
     keepsN && `n_val stays ${props.n_val}, because it can change only while the bucket is empty.`,
-    h("label.check", removeAll, h("span", `Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`,
-      h("small", `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
-      h("small", "Queries of a removed index fail, and a removed feed loses its log."))),
+    checkbox(`Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`, false, (checked) => { removeAll = checked; },
+      `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}. Queries of a removed index fail, and a removed feed loses its log.`),
     place.type !== "default" && copied.length > 0 && `${keepsN ? "These" : "Without that option, these"} properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
   ];
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
-  if (removeAll.checked && !keepsN) return changeProps("DELETE");
+  if (removeAll && !keepsN) return changeProps("DELETE");
   const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
-  await changeProps("PUT", { ...Object.fromEntries(values), ...(removeAll.checked && { indexes: null, changes: "default" }) });
+  await changeProps("PUT", { ...Object.fromEntries(values), ...(removeAll && { indexes: null, changes: "default" }) });
 }
 
 /** @type {(place: Scope, name: string) => HTMLElement} */
@@ -189,12 +186,12 @@ export function propsView(place) {
   if (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL) loadProps(panel);
   const title = bucket ? "Bucket properties" : `Properties of the bucket type ${type}`, dataType = panel.props?.datatype;
   if (panel.notFound && BUILT_IN_TYPES.has(type)) {
-    return section("props", title, softText(`The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
+    return section("props", title, h("p.soft", `The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
   }
   /** @type {(label: string, name: string, content: unknown) => unknown[]} */
   const row = (label, name, content) => [[label, h("small", name)], content];
   return section("props", title,
-    softText(dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
+    h("p.soft", dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
     panel.props && definitions([
       ...Object.keys(PROPERTIES).filter(isEditable).map((name) => row(PROPERTIES[name][0], name, propertyControl(place, name))),
       row("Secondary indexes", "indexes", indexNames(panel.props)),

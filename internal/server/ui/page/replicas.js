@@ -1,7 +1,7 @@
 // Shows the replicas of a key and their versions, and predicts the outcome of a read or write.
 
 import { curlCommand, getJSON, isLinearizable } from "./api.js";
-import { button, checkbox, commandBox, h, memo, section, softText } from "./dom.js";
+import { button, checkbox, commandBox, h, memo, section } from "./dom.js";
 import { formatList, plural } from "./format.js";
 import { preferenceListMarkers, ringDiagram } from "./ring-diagram.js";
 import { isUp, state } from "./state.js";
@@ -42,8 +42,7 @@ const strictQuery = (strict) => strict ? "&sloppy_quorum=false" : "";
 
 /** @type {(place: import("./data.js").Place, quorums: Omit<Quorums, "mode">) => Promise<?Explanation>} */
 export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) {
-  const names = Object.entries({ type, bucket, key }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
-  const explanation = await getJSON(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
+  const explanation = await getJSON(`/cluster/explain?${new URLSearchParams({ type, bucket, key, r, w })}${strictQuery(strict)}`);
   return explanation && { ...explanation, ...mergeReplicas(explanation), n: Math.min(explanation.n, explanation.n_val) };
 }
 
@@ -135,16 +134,16 @@ export function replicasPanel(object, joinsSiblings, setQuorums) {
   const slider = (name, value, sliderMode) => h("label.slider", h("span", h("b", `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
   const placement = [
-    softText(`The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
+    h("p.soft", `The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
     state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, explanation[mode]))];
-  if (isLinearizable(object.read)) return section("replicas", "Replicas", placement, softText("Every read and write of this key needs a majority of its owners."));
+  if (isLinearizable(object.read)) return section("replicas", "Replicas", placement, h("p.soft", "Every read and write of this key needs a majority of its owners."));
   return section("replicas", "Replicas", placement,
-    h("div.tabs", { role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
+    h("div.actions.tabs", { role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
       button(`Predict a ${kind}`, () => setQuorums({ mode: kind }), { "aria-pressed": String(mode === kind) }))),
     h("div.prediction", { class: prediction.level, role: "status" }, h("p", h("i.mark"), h("b", prediction.title)), h("p", prediction.text)),
     slider("r", r, "read"), slider("w", w, "write"),
     checkbox("Strict quorum (fallback nodes do not count)", strict, (checked) => setQuorums({ strict: checked })),
-    softText(r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
+    h("p.soft", r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
     mode === "read" && [h("div.actions", button(`Read with R = ${r}`, () => object.load(query))),
       commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))]);

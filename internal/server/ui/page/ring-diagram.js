@@ -77,7 +77,7 @@ export function ringDiagram({ highlighted, selected, marked, centre, label, onHo
       hover(event.key === "Escape" ? null : ((lastHovered ?? -1) + step + partitions) % partitions);
     },
   };
-  return svg("svg", { viewBox: "-214 -214 428 428", class: "ring-diagram" + (!onHover ? " faded" : ring.members.every(isUp) ? "" : " outage"), "aria-label": label, role: "img", ...interactive },
+  return svg("svg.ring-diagram", { viewBox: "-214 -214 428 428", class: onHover ? !ring.members.every(isUp) && "outage" : "faded", "aria-label": label, role: "img", ...interactive },
     // The ring can have thousands of sectors, so they are not rebuilt when the pointer moves.
     memo([ring, highlighted, ring.members.map(isUp).join()], () => svg("g", memberOutlines(ring).map((bands, m) => {
       const name = ring.members[m];

@@ -1,6 +1,6 @@
 // The ring with a marker for each node, and the number of partitions by available replicas.
 
-import { button, h, memo, section, softText, svg } from "./dom.js";
+import { button, h, memo, section, svg } from "./dom.js";
 import { formatSubject, plural } from "./format.js";
 import { partitionsByReplicasUp, quorumScopes } from "./health.js";
 import { sortedMembers, stateOf } from "./members.js";
@@ -19,7 +19,7 @@ const MAX_LINE = 20;
  */
 export function ringPanel(highlighted) {
   const { ring, hoveredPartition, markedLevel } = state;
-  if (!ring) return section("ring", "Ring", softText("The ring could not be loaded from /cluster/ring."));
+  if (!ring) return section("ring", "Ring", h("p.soft", "The ring could not be loaded from /cluster/ring."));
   const levels = partitionsByReplicasUp(ring);
   const scopes = quorumScopes();
   const hasQuorum = (partition) => scopes.every(({ owners, n }) => owners[partition].filter((m) => isUp(ring.members[m])).length > n / 2);
@@ -68,7 +68,7 @@ function nodeMarkers(highlighted) {
       svg("title", `${name} is ${label}`),
       svg("circle", { r: 22 }),
       svg("text", { y: 5, class: name.length > 3 && "long" }, shortName(name)),
-      level === "bad" && svg("g.cross", { transform: "translate(17 -17)" }, svg("circle", { r: 11 }), svg("path", { d: "M-4.500-4.500l9 9m0-9l-9 9" })),
+      level === "bad" && svg("g.cross", { transform: "translate(17 -17)" }, svg("circle", { r: 11 }), svg("path", { d: "M-4.5-4.5l9 9m0-9l-9 9" })),
       (level === "busy" || level === "warn") && svg("text.note", { y: Math.cos(angle) < -.5 ? -28 : 37 }, label.split(" ")[0]));
   }));
 }

@@ -2,12 +2,11 @@
 
 import { dataLink } from "./api.js";
 import { TYPE_LABELS } from "./datatypes.js";
-import { button, dropdown, form, h, inlineField, softText } from "./dom.js";
+import { button, dropdown, form, h, inlineField } from "./dom.js";
 import { formatCount, formatDate, formatName, plural } from "./format.js";
-import { scheduleRender } from "./state.js";
 
 /**
- * @typedef {import("./datatypes.js").Item} Item
+ * @import { Item } from "./datatypes.js"
  *
  * @typedef {object} Scope The part of the value that is being drawn.
  * @property {import("./updates.js").Updater} updater
@@ -38,7 +37,7 @@ const labelIn = ({ fields }, label) => fields.length ? `${label} (${shorten(fiel
 /** @type {(scope: Scope, name: string, initial: any) => [any, (value: any) => void]} The state of a control, and its setter. */
 function control(scope, name, initial) {
   const { controls } = scope.updater, id = json([...scope.fields, name]);
-  return [controls.get(id) ?? initial, (value) => { controls.set(id, value); scheduleRender(); }];
+  return [controls.get(id) ?? initial, (value) => controls.set(id, value)];
 }
 
 /** @type {(scope: Scope, operation: string, removes?: boolean) => import("./updates.js").Request} Nests an operation in the maps around it. */
@@ -214,6 +213,6 @@ export function typedPanel({ dataType: { name, legacy }, read: { typed: { value,
       !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
     h("fieldset.item", { disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
-    legacy && softText("Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
+    legacy && h("p.soft", "Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());
 }

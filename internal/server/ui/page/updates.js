@@ -5,11 +5,10 @@ import { confirmAction } from "./confirm.js";
 import { button, checkbox, commandBox, h, outcomeText, section, textField } from "./dom.js";
 import { DELETE_QUESTION, contextHeader, quorumFields, withQuorums } from "./editor.js";
 import { forecastUpdate, forecastView } from "./expiry.js";
-import { scheduleRender } from "./state.js";
 import { hexBytes } from "./values.js";
 
 /**
- * @typedef {import("./object.js").OpenObject} OpenObject
+ * @import { OpenObject } from "./object.js"
  * @typedef {{method: string, url: string, headers: Object<string, string>, body?: string}} Request
  * @typedef {{request: Request, id: string, attempts: number, onApplied?: () => void}} Update
  */
@@ -78,30 +77,24 @@ export class Updater {
     const update = { request, id: newRequestID(), attempts: 0, onApplied }, command = curlCommand(request.method, request.url, nextAttempt(update));
     if (!await confirmAction({ ...question, details: [...question.details, expiry], place: this.object.place, command })) return;
     this.#unfinished = update;
-    this.#attempt();
+    this.object.exclusively(() => this.#attempt());
   }
 
-  /** Sends the unfinished update, and then reloads the value. */
+  /** @returns {Promise<OpenObject["outcome"]>} Sends the unfinished update, and then reloads the value. */
   async #attempt() {
-    const { object } = this, update = this.#unfinished;
-    if (object.isSending || !update) return;
-    const { method, url, headers, body } = nextAttempt(update);
+    const { object } = this, update = this.#unfinished, { method, url, headers, body } = nextAttempt(update);
     update.attempts++;
-    object.isSending = true;
-    scheduleRender();
     const response = await sendRequest(method, url, { headers, body }), { status } = response;
     const absent = method === "DELETE" && isMissing(response), ok = status === 200 || status === 204 || absent;
     // A rejected retry says nothing about the earlier attempts.
     const rejected = status >= 400 && status < 500 && update.attempts === 1;
     if (ok || rejected) this.#unfinished = null;
-    if (ok) {
-      this.keepExpiry = true;
-      update.onApplied?.();
-      await object.load("?r=all") || await object.load();
-    }
-    object.outcome = { ok, text: absent ? "The key had no value to delete." : ok ? describeReceipt(response, "write") : describeFailure(response) };
-    object.isSending = false;
-    scheduleRender();
+    if (!ok) return { ok, text: describeFailure(response) };
+
+    this.keepExpiry = true;
+    update.onApplied?.();
+    await object.load("?r=all") || await object.load();
+    return { ok, text: absent ? "The key had no value to delete." : describeReceipt(response, "write") };
   }
 
   /** @returns {HTMLElement} The outcome of the last update, with the choices for an unknown outcome. */
@@ -111,7 +104,7 @@ export class Updater {
     return h("div.outcome", { role: "status" },
       outcomeText(outcome, isSending),
       this.isBlocked && [h("p", "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
-        h("div.actions", button("Retry", () => this.#attempt(), { class: "main" }), button("Do not retry", abandon))]);
+        h("div.actions", button("Retry", () => this.isBlocked && this.object.exclusively(() => this.#attempt()), { class: "main" }), button("Do not retry", abandon))]);
   }
 
   /** @returns {HTMLElement} */
@@ -124,7 +117,7 @@ export class Updater {
   optionsPanel() {
     const { read: { typed }, dataType } = this.object;
     const { method, url, ...request } = this.isBlocked ? nextAttempt(this.#unfinished) : { method: "GET", url: dataType.path };
-    const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
+    const oninput = (event) => { this.ttl = event.currentTarget.value; };
     return section("update-options", "Update options",
       h("fieldset", { disabled: this.isBlocked },
         h("div.options",

@@ -1,7 +1,6 @@
 // Displays stored values: as text, formatted JSON, an image or a hex dump. A value is never interpreted as HTML.
 
-import { urlVia } from "./api.js";
-import { session } from "./auth.js";
+import { byteString } from "./api.js";
 import { decodeHeader, decodeText } from "./content.js";
 import { button, definitions, h, memo } from "./dom.js";
 import { formatBytes, formatDate } from "./format.js";
@@ -81,13 +80,11 @@ export function renderingOf(value) {
 }
 
 /**
- * A browser sends no token when it loads an image, so with a token the image is embedded. A data: URL has no origin, whereas an SVG
- * behind a blob: URL could run scripts in the origin of the console.
- * @type {(value: Value, path: string) => string}
+ * An image is embedded, because a browser sends no token when it loads one. A data: URL has no origin, whereas an SVG behind a blob:
+ * URL could run scripts in the origin of the console.
+ * @type {(value: Value) => string}
  */
-const imageURL = (value, path) => session.token
-  ? `data:${value.type.split(/[;,]/)[0]};base64,${btoa(Array.from(value.data, (byte) => String.fromCharCode(byte)).join(""))}`
-  : `${urlVia(path)}?vtag=${encodeURIComponent(value.tag)}`;
+const imageURL = ({ type, data }) => `data:${type.split(/[;,]/)[0]};base64,${btoa(byteString(data))}`;
 
 /** @type {(value: Value, path: string) => void} Saves a value as a file. Its own content type could make a browser run it. */
 function download({ data }, path) {
@@ -122,9 +119,9 @@ function valueCard(value, siblings, { letter, coordinator, time, path, choose })
   const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
   const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
   const written = `Written${time ? ` ${formatDate(time)}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
-  return h("article.value", { class: coordinator ? colourClass(coordinator) : "" },
+  return h("article.value", { class: coordinator && colourClass(coordinator) },
     h("header", letter && h("b.letter", letter), h("span", `${decodeHeader(value.type)}, ${formatBytes(value.data.length)}${value.stored ? ` (stored as ${value.encoding})` : ""}`, h("br"), h("small", written))),
-    value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),
+    value.type.startsWith("image/") && h("img", { src: imageURL(value), alt: `The image in ${label}` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", line) : line])),
     isEncoded(value) && h("small", `The value is labelled ${value.encoding}${siblings.length ? "" : ", but the browser cannot decode it"}. These are its stored bytes.`),
     truncated && h("small", "Only the start of the value is shown."),
