@@ -71,6 +71,7 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 	for place, want := range map[string]string{
 		"my%20shop%3Btrue/.": "cartwheel get 'my shop;true' . --endpoint " + s.URL,
 		"-b/..":              "cartwheel get --endpoint " + s.URL + " -- -b ..",
+		"b/k?type=..":        "cartwheel get b k --type .. --endpoint " + s.URL,
 		"it's%1B/.":          `cartwheel get 'it'\''s'$'\x1B''' .`,
 	} {
 		open(place)

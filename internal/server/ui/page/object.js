@@ -95,7 +95,7 @@ export class OpenObject {
 
     // The first inspection did not know N, so its quorums may have been too large.
     this.#maxQuorum = response.receipt?.n ?? this.#maxQuorum;
-    if (!before && this.#maxQuorum < Math.max(r, w)) return this.load(query);
+    if (this.#maxQuorum < Math.max(r, w)) return this.load(query);
 
     const ok = isConclusive(response);
     if (ok) this.#shownRead = number;
