@@ -104,7 +104,8 @@ class DeadlineTest(ScriptedTest):
         self.assertTrue(all(endpoint.is_healthy for endpoint in self.db._transport.prober.health.endpoints))
 
     def test_the_deadline_ends_the_wait_for_a_lock_but_not_its_lease(self) -> None:
-        self.script = [self.after(5, lambda: Scripted(200, [{"status": 200, "value": "2001 is an older ticket"}]))]
+        self.script = [Scripted(200, [{"status": 200, "value": "2001 is an older ticket"}])]
+        self.sleep.side_effect = lambda _: self.clock.configure_mock(return_value=self.clock.return_value + 5)
         self.assertRaises(cartwheel.LockedError, self.db.lock, "b", "k", deadline=5)
 
         self.script = [MISSING, Scripted(204, headers={"X-Cartwheel-Version": "7"}), Scripted(204)]
