@@ -32,7 +32,6 @@ _MAX_UNKNOWN_OUTCOMES = 3
 _MAX_EXPIRY_SLACK = 60  # seconds
 _MARKER_TTL = 60  # seconds
 _MAX_TTL = 36500 * 86400  # A node rejects longer lifetimes.
-_UNSUPPORTED_SETTINGS = ("CARTWHEEL_SESSION_LOGIN_FIELDS", "CARTWHEEL_SESSION_REMOVAL_WINS")
 
 _default_client = functools.cache(Client)
 
@@ -78,6 +77,15 @@ def _restores_value(before: Any, own: Any, stored: Any) -> bool:
     return any(_restores_value(before.get(name), value, stored.get(name)) for name, value in own.items())
 
 
+def _refuse_restoration(before: _Fields, changes: _Fields, stored: _Fields) -> None:
+    for name, value in changes.items():
+        if name != "_messages" and _restores_value(before.get(name), value, stored.get(name)):
+            raise UpdateError(
+                f"Another request has removed the session field {name!r} or a part of it. "
+                "Load the session into a new SessionStore before you set that field."
+            )
+
+
 def _needs_new_expiry(entry: Entry, ttl: float, now: float) -> bool:
     """The expiry time is not moved by small amounts, so that parallel requests rarely conflict."""
     return entry.expires is None or abs(now + ttl - entry.expires.timestamp()) >= min(ttl / 100, _MAX_EXPIRY_SLACK)
@@ -108,13 +116,11 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         client = getattr(settings, "CARTWHEEL_CLIENT", None) or _default_client()
         if not isinstance(client, Client):
             raise ImproperlyConfigured(f"CARTWHEEL_CLIENT must be a cartwheel.Client, not {type(client)}")
-        for setting in _UNSUPPORTED_SETTINGS:
-            if hasattr(settings, setting):
-                raise ImproperlyConfigured(f"Remove the setting {setting}. A save never restores a removed field.")
 
         name = getattr(settings, "CARTWHEEL_SESSION_BUCKET", "django-sessions")
         self._bucket = client.bucket(name, type="consistent", consistency="linearizable")
         self._remains: _Fields | None = None  # The last stored fields, if this object has ended its session.
+        self._before_clear: _Fields = {}  # The snapshot that `clear` has discarded.
 
     def encode(self, session_dict: _Fields) -> Any:
         return super().encode(dict(session_dict))  # Some serializers reject the subclass of dict that `load` returns.
@@ -128,6 +134,12 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             self._session_key = None  # A visitor must not choose the key of a new session.
             fields = {}
         return _WatchedFields(fields, self._copy(fields))
+
+    def clear(self) -> None:
+        snapshot = self._snapshot()
+        if snapshot is not None:
+            self._before_clear = snapshot
+        super().clear()
 
     def create(self) -> None:
         def save_under_new_key() -> None:
@@ -206,20 +218,32 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if old == marker:
             return  # An attempt with an unknown outcome has succeeded.
         stored = self.decode(old) if isinstance(old, str) else source._remains
-        if stored is not None or source._snapshot() is None:
-            current = source._merge(self._copy(fields), stored or {})
-        elif old is not None and isinstance(self._bucket.get(old["moved_to"]), str):
-            current = fields  # The old cookie must not give access to the fields under the other request's new key.
+        if stored is not None:
+            current = source._merge(self._copy(fields), stored)
+        elif source._snapshot() is None:
+            current = fields
+        elif old is not None and isinstance(moved := self._bucket.get(old["moved_to"]), str):
+            current = source._own_fields_that_remain(self.decode(moved))
         else:
             current = {}
         # The view may still refer to the objects of the unchanged fields.
         self._session_cache = {
             name: fields[name] if name in fields and fields[name] == value else value for name, value in current.items()
         }
-        self._remains = None
+        self._remains, self._before_clear = None, {}
         self.save()
         if isinstance(old, str):
             self._bucket.put(old_key, marker, if_version=entry.version, ttl=_MARKER_TTL)
+
+    def _own_fields_that_remain(self, moved: _Fields) -> _Fields:
+        """Apply the removals in a session that another request has moved. The old cookie must not reveal its fields."""
+        before, fields = self._snapshot() or {}, self._session_cache
+        merged = self._merge(self._copy(fields), moved)
+        return {
+            name: value
+            for name, value in fields.items()
+            if not _restores_value(before.get(name), value, merged.get(name))
+        }
 
     def _update(self, key: str, fields: _Fields) -> None:
         entry = self._bucket.fetch(key)
@@ -239,6 +263,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         """Apply this object's changes to `stored`. Raise UpdateError if that would undo another request's removal."""
         cache = self._session_cache
         if not isinstance(cache, _WatchedFields):
+            _refuse_restoration(self._before_clear, after, stored)
             return after
 
         before = cache.snapshot
@@ -247,12 +272,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             for name, value in after.items()
             if name in cache.assigned or name not in before or self._has_changed(name, before[name], value)
         }
-        for name, value in changes.items():
-            if name != "_messages" and _restores_value(before.get(name), value, stored.get(name)):
-                raise UpdateError(
-                    f"Another request has removed the session field {name!r} or a part of it. "
-                    "Load the session into a new SessionStore before you set that field."
-                )
+        _refuse_restoration(before, changes, stored)
 
         # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
         has_new_message = stored.get("_messages") != before.get("_messages")

@@ -77,6 +77,19 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.session.cycle_key()
         self.assertEqual(self.stored(), {"user": 1, "cart": []})
 
+    def test_parallel_cycle_key_does_not_restore_a_withdrawn_permission(self) -> None:
+        self.replace({"user": 1, "admin_until": 1, "is_staff": True, "auth": {"token": "a"}})
+        reader, extender = SessionStore(self.key), SessionStore(self.key)
+        reader["theme"] = "dark"
+        extender["admin_until"] = 2
+        self.replace({"user": 1, "is_staff": False, "auth": {}})
+        self.other.cycle_key()
+
+        reader.cycle_key()
+
+        self.assertEqual(SessionStore(reader.session_key).load(), {"user": 1, "theme": "dark"})
+        self.assertRaisesRegex(UpdateError, "admin_until", extender.cycle_key)
+
     def test_cycle_key_after_logout_under_the_new_key(self) -> None:
         self.other.cycle_key()
         self.other.flush()
@@ -179,6 +192,17 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.assertRaisesRegex(UpdateError, "admin_until", late.cycle_key)
         self.assertEqual(self.stored(), {"_auth_user_id": "1", "theme": "dark"})
 
+    def test_clear_does_not_let_a_request_undo_a_logout(self) -> None:
+        user = self.other["user"]
+        del self.session["user"]
+        self.session.save()
+
+        self.other.clear()
+        self.other["user"] = user
+
+        self.assert_refused(self.other)
+        self.assertRaises(UpdateError, self.other.cycle_key)
+
     def test_assignment_does_not_undo_a_logout(self) -> None:
         for login, logout, late in (
             ({"is_logged_in": True}, {"is_logged_in": False}, {"is_logged_in": True}),
@@ -256,9 +280,7 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
 
     def assert_refused(self, session: SessionStore) -> None:
         before = self.stored()
-        with self.assertRaises(UpdateError):
-            session.save()
-            self.assertEqual(self.stored(), before)
+        self.assertRaises(UpdateError, session.save)
         self.assertEqual(self.stored(), before)
 
     def test_cycle_key_after_logout_and_delete(self) -> None:
@@ -343,9 +365,6 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(list(settings.CARTWHEEL_CLIENT.buckets(type="consistent")), ["logins"])
         with mock.patch.object(settings, "CARTWHEEL_CLIENT", "a URL"):
             self.assertRaises(ImproperlyConfigured, SessionStore)
-        for name, value in (("CARTWHEEL_SESSION_LOGIN_FIELDS", ["user"]), ("CARTWHEEL_SESSION_REMOVAL_WINS", False)):
-            with override_settings(**{name: value}):
-                self.assertRaisesRegex(ImproperlyConfigured, f"Remove the setting {name}", SessionStore)
 
 
 settings.configure(
