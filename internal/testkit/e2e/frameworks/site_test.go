@@ -81,7 +81,7 @@ func (s *site) startProxy(t *testing.T, node *e2e.Node) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if hole, ok := s.blackholes.Load(node); ok {
 			hole.(http.Handler).ServeHTTP(w, r)
-		} else if handle, ok := s.traps.LoadAndDelete(r.Method + " " + path.Base(r.URL.Path)); ok {
+		} else if handle, ok := s.traps.LoadAndDelete(methodOf(r) + " " + path.Base(r.URL.Path)); ok {
 			handle.(trap)(w, r, proxy)
 		} else {
 			proxy.ServeHTTP(w, r)
@@ -89,6 +89,14 @@ func (s *site) startProxy(t *testing.T, node *e2e.Node) string {
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+// methodOf returns PUT for every write of a value, which the Python client sends as a POST.
+func methodOf(r *http.Request) string {
+	if r.Method == http.MethodPost && strings.Contains(r.URL.Path, "/keys/") {
+		return http.MethodPut
+	}
+	return r.Method
 }
 
 // response has the status 0 and the error as its body if the request has failed.
