@@ -272,6 +272,16 @@ class RetryTest(ScriptedTest):
         self.assertEqual(json.loads(last.body)["op"], "delete")
         self.assertEqual([request.headers["X-Cartwheel-Attempt"] for request in self.received], ["1", "2", "1"])
 
+    def test_a_batch_keeps_the_results_before_an_invalid_line(self) -> None:
+        a, b, c, d = (json.dumps({"key": key, "status": 204}) + "\n" for key in "abcd")
+        for invalid in ("{\n", "1\n", f"{c.strip()},{d}"):
+            with self.subTest(invalid):
+                self.script = [Scripted(200, a + b + invalid), Scripted(200, c + d)]
+
+                self.bucket.batch().put("a", 1).put("b", 1).put("c", 1).put("d", 1).execute()
+
+                self.assertEqual([json.loads(line)["key"] for line in self.received[-1].body.splitlines()], ["c", "d"])
+
     def test_a_put_starts_again_if_concurrent_puts_have_filled_the_key(self) -> None:
         full = Scripted(409, "full", {"X-Cartwheel-Error-Code": "too_many_siblings"})
         self.script = [*[full] * 9, DONE]

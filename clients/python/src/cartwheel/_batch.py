@@ -42,6 +42,8 @@ from ._writes import (
 # These are the server's limits for one request.
 _MAX_LINES = 1000
 _MAX_BYTES = 8 << 20
+# Successful writes share this reply, because their results need nothing else from their lines.
+_ACKNOWLEDGED = Reply("", 204)
 
 
 @dataclass(slots=True)
@@ -102,7 +104,9 @@ class Batch(Generic[V]):
         quoted_type = encode_basestring(content_type or default_type).encode()
         members = b',"content_type":%b,"base64":"%b"' % (quoted_type, b2a_base64(body, newline=False))
 
-        fields = attribute_fields(ttl, meta) | condition_fields(if_version, if_absent)
+        fields = attribute_fields(ttl, meta)
+        if if_absent or if_version is not None:
+            fields |= condition_fields(if_version, if_absent)
         return self._add_write("put", key, fields, context, request_id, members)
 
     def delete(
@@ -190,8 +194,10 @@ class Batch(Generic[V]):
 
         for part in _split([operation for operation in operations if operation.error is None]):
             await self._send_part(transport, part, self._options)
-            await self._repeat_crowded_puts(transport, part)
-            await self._read_contexts_for_repeat(transport, part)
+
+            failed = [operation for operation in part if not operation.outcome.succeeded]
+            await self._repeat_crowded_puts(transport, failed)
+            await self._read_contexts_for_repeat(transport, failed)
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 
@@ -270,9 +276,10 @@ class Batch(Generic[V]):
         if not unanswered:
             raise NoReplyError(f"{url} returned more results than the batch has operations")
         operation = unanswered[0]
-        reply = Reply.from_line(url, line)
+        is_plain_acknowledgement = line.get("status") == 204 and transport.session is None
+        reply = _ACKNOWLEDGED if is_plain_acknowledgement else Reply.from_line(url, line)
 
-        if reply.succeeded:
+        if is_plain_acknowledgement or reply.succeeded:
             if line.get("key") != operation.key:
                 raise NoReplyError(f"{url} returned the result of another key")
             if transport.session:
@@ -287,13 +294,10 @@ class Batch(Generic[V]):
         unanswered.popleft()
 
     def _result_of(self, operation: _Operation) -> Entry[V] | CartwheelError | bool | None:
-        if operation.error is not None:
-            return operation.error
-        try:
-            reply = operation.outcome.result()
-        except CartwheelError as error:
-            return error
+        if not operation.outcome.succeeded:
+            return operation.error or operation.outcome.to_error()
 
+        reply = operation.outcome.result()
         if operation.op == "get":
             return Entry(operation.key, reply.document, self._codec)
         return reply.status != 404 if operation.op == "delete" else None

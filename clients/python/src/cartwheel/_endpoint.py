@@ -6,14 +6,14 @@ import socket
 import ssl
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any
 from urllib.parse import urlsplit
 
 from ._http import ResponseReader, encode_head
 from ._protocol import Document, NoReplyError, Reply, Request
-from ._replies import parse_document, parse_reply
+from ._replies import parse_document, parse_lines, parse_reply
 from ._runtime import Runtime
 from ._socket import Connection, Limits, connect, is_socket_timeout
 
@@ -94,10 +94,9 @@ class Response:
         except OSError as error:
             raise self._to_no_reply(error) from error
 
-    def take_received_lines(self) -> Iterator[Document]:
-        """Yield the further lines that have already arrived, which is cheaper than awaiting each of them."""
-        for line in self._reader.take_received_lines():
-            yield parse_document(self.url, line)
+    def take_received_lines(self) -> Iterable[Document]:
+        """Return the further lines that have already arrived, which is cheaper than awaiting each of them."""
+        return parse_lines(self.url, self._reader.take_received_lines())
 
     async def _read_early_rejection(self, error: OSError) -> bool:
         """A server that rejects a request by its headers responds without reading the body."""

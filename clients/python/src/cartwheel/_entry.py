@@ -22,6 +22,7 @@ else:
     V = TypeVar("V")
 
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+_SCALAR_TYPES = frozenset({str, int, float, bool, type(None)})
 _MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec"
 
 
@@ -48,6 +49,8 @@ def encode_json(value: Any) -> bytes:
     text = _JSON.encode(value)  # This rejects cycles, so the search below ends.
     pending = [value]
     for item in pending:
+        if type(item) in _SCALAR_TYPES:  # Most items are scalars, and this test is cheaper than the next two.
+            continue
         if isinstance(item, dict):
             for key in item:
                 if not isinstance(key, str):

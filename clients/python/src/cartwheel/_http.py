@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 from ._protocol import Option, Request
 
-_READ_BYTES = 16 << 10
+_READ_BYTES = 64 << 10
 _MAX_HEAD_BYTES = 1 << 20
 # This is enough for a page that ends with the largest object, even if JSON escapes every byte.
 _MAX_BODY_BYTES = 128 << 20

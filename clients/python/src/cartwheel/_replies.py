@@ -6,6 +6,7 @@ format=json would have returned, with bytes in the field "data".
 
 import json
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 
 from ._protocol import Document, NoReplyError, Reply, Request, parse_version
@@ -42,6 +43,15 @@ def parse_document(url: str, text: bytes) -> Document:
     if not isinstance(document, dict):
         raise NoReplyError(f"the response from {url} is not a JSON object")
     return document
+
+
+def parse_lines(url: str, lines: list[bytes]) -> Iterable[Document]:
+    """Parse all lines in one call, which is much cheaper. If one is invalid, the lines before it still count."""
+    with suppress(ValueError, RecursionError):
+        documents: list[Document] = json.loads((b"[%b]" % b",".join(lines)).decode())
+        if list(map(type, documents)) == [dict] * len(lines):
+            return documents
+    return (parse_document(url, line) for line in lines)
 
 
 def _parse_without_value(line: bytes) -> Document | None:
