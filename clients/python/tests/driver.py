@@ -128,8 +128,8 @@ class Driver:
 
         match request["op"]:
             case "connect":
-                allowed = request.get("allow_insecure", False)
-                db = self.package.Client(request["endpoint"], timeout=60, allow_insecure_token=allowed, **pick(request, "token"))
+                settings = {"allow_insecure_token": request.get("allow_insecure", False), **pick(request, "token")}
+                db = self.package.Client(request["endpoint"], timeout=60, **settings)
                 await finish(self.db.close())
                 self.db = db
 
