@@ -282,29 +282,6 @@ class RetryTest(ScriptedTest):
 
                 self.assertEqual([json.loads(line)["key"] for line in self.received[-1].body.splitlines()], ["c", "d"])
 
-    def test_a_put_starts_again_if_concurrent_puts_have_filled_the_key(self) -> None:
-        full = Scripted(409, "full", {"X-Cartwheel-Error-Code": "too_many_siblings"})
-        self.script = [*[full] * 9, DONE]
-        self.bucket.put("k", 1)
-        self.assertEqual(len({request.headers["X-Cartwheel-Request-Id"] for request in self.received}), 1)
-
-        self.script = [*[full] * 10, full, LOST, full, FOUND]
-        self.assertRaisesRegex(cartwheel.RequestError, "full", self.bucket.put, "k", 1)
-        self.assertRaisesRegex(cartwheel.RequestError, "full", self.bucket.put, "k", 1, context="seen")
-        self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.put, "k", 1)
-
-    def test_a_batch_repeats_the_puts_whose_keys_concurrent_puts_have_filled(self) -> None:
-        full = {"status": 409, "code": "too_many_siblings"}
-        self.script = [Scripted(200, [{"key": "a", "status": 204}, full, full, full]), Scripted(200, [full, full])]
-        self.script += [Scripted(200, [{"key": "c", "status": 204}, full]), *[Scripted(200, [full])] * 7]
-
-        with self.assertRaises(cartwheel.BatchError) as caught:
-            self.bucket.batch().put("a", 1).put("b", 1, context="seen").put("c", 1).put("d", 1).execute()
-
-        codes = [result and result.code for result in caught.exception.results]
-        self.assertEqual(codes, [None, "too_many_siblings", None, "too_many_siblings"])
-        self.assertEqual(self.received[1].body.splitlines(), self.received[0].body.splitlines()[2:])
-
     def test_a_list_reports_the_warnings_in_its_header_and_body(self) -> None:
         self.script = [
             Scripted(200, [{"keys": ["a"], "continuation": "c"}], {"X-Cartwheel-Warning": "early"}),

@@ -2,6 +2,7 @@ package keyops
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,10 +11,40 @@ import (
 	"cartwheel/vclock"
 )
 
-// put writes a value to an ordinary key. It asks for the value only after the precheck, so that a client need not send a
-// value that would be rejected.
+// maxPutRounds limits how often a put reads and writes while concurrent puts keep filling the key with siblings.
+const maxPutRounds = 10
+
+// put writes a value to an ordinary key. If concurrent puts reach the limit of siblings after its read, a put that replaces
+// the current values starts again, because its next read covers those siblings.
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut(ctx)
+	deadline := time.Now().Add(op.Options.Timeout)
+	mayStartAgain := op.describeWrite().ReplacesCurrent()
+	warnings := len(op.Result.Warnings)
+
+	for round := 1; ; round++ {
+		err := op.putOnce(ctx, expiry)
+		if !mayStartAgain || !isSiblingLimit(err) || round == maxPutRounds {
+			return err
+		}
+
+		op.Options.Timeout = time.Until(deadline)
+		if op.Options.Timeout <= 0 {
+			return err
+		}
+		op.Context = nil
+		op.Result.Warnings = op.Result.Warnings[:warnings]
+	}
+}
+
+func isSiblingLimit(err error) bool {
+	refusal, isRefused := errors.AsType[*quorum.RefusedError](err)
+	return isRefused && refusal.Reason == quorum.TooManySiblings
+}
+
+// putOnce runs the precheck and the write. It asks for the value only after the precheck, so that a client need not send a
+// value that would be rejected.
+func (op *Op) putOnce(ctx context.Context, expiry int64) error {
 	w := op.describeWrite()
 	if w.SkipsReadBeforePost() {
 		op.warn(uncheckedPostWarning)

@@ -28,16 +28,9 @@ from ._protocol import (
     format_ttl,
     new_request_id,
 )
-from ._retry import Attempt, backoff
+from ._retry import Attempt
 from ._transport import Transport, Turn
-from ._writes import (
-    MAX_PUT_ROUNDS,
-    attribute_fields,
-    check_removal_context,
-    condition_fields,
-    context_for_repeat,
-    is_sibling_limit,
-)
+from ._writes import attribute_fields, check_removal_context, condition_fields, context_for_repeat
 
 # These are the server's limits for one request.
 _MAX_LINES = 1000
@@ -196,7 +189,6 @@ class Batch(Generic[V]):
             await self._send_part(transport, part, self._options)
 
             failed = [operation for operation in part if not operation.outcome.succeeded]
-            await self._repeat_crowded_puts(transport, failed)
             await self._read_contexts_for_repeat(transport, failed)
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
@@ -214,17 +206,6 @@ class Batch(Generic[V]):
                     break
         finally:
             turn.end(len(pending) < len(part))
-
-    async def _repeat_crowded_puts(self, transport: Transport, part: list[_Operation]) -> None:
-        for rounds in range(1, MAX_PUT_ROUNDS):
-            part = [write for write in part if write.replaces_current and is_sibling_limit(self._result_of(write))]
-            if not part:
-                return
-
-            for write in part:
-                write.outcome = Outcome(write.outcome.request_id)
-            await transport.sleep(backoff(rounds - 1))
-            await self._send_part(transport, part, self._options)
 
     async def _read_contexts_for_repeat(self, transport: Transport, part: list[_Operation]) -> None:
         writes = [write for write in part if write.outcome.is_unknown and write.replaces_current]

@@ -9,7 +9,6 @@ from contextlib import suppress
 from typing import Any
 
 from ._entry import Sibling, encode_json, encode_value, newest, parse_content_type
-from ._errors import RequestError
 from ._protocol import Document, Lifetime, Request, format_ttl
 
 _HEADER_OF_FIELD = {
@@ -23,9 +22,6 @@ _HEADER_OF_FIELD = {
 _META_NAME = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
 _CONTROL_CHARACTER = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 _GZIP_MAGIC = b"\x1f\x8b"
-
-# How often a put without a context is sent, while concurrent puts keep filling the key with siblings.
-MAX_PUT_ROUNDS = 10
 
 
 def condition_fields(if_version: int | None, if_absent: bool = False) -> Document:
@@ -63,11 +59,6 @@ def _check_meta(meta: Mapping[str, str]) -> None:
 def check_removal_context(context: str | None) -> None:
     if context is not None and not context:
         raise ValueError("an empty context removes nothing; pass the context of an entry, or omit the context")
-
-
-def is_sibling_limit(error: object) -> bool:
-    """Report whether a write was refused for too many siblings. Its next round reads them, and so replaces them."""
-    return isinstance(error, RequestError) and error.code == "too_many_siblings"
 
 
 def to_request(method: str, path: str, fields: Document, context: str | None, body: bytes | None = None) -> Request:

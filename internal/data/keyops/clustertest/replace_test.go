@@ -3,10 +3,13 @@ package clustertest
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 const v1Key = "/v1/buckets/b/keys/k"
@@ -45,6 +48,30 @@ func TestPutWithoutContextReplaces(t *testing.T) {
 				t.Fatalf("after write %d, the key has %s", i, got)
 			}
 		}
+	})
+}
+
+func TestBurstOfPutsExceedsTheLimitOfSiblings(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, func(c *node.Config) { c.Storage.MaxSiblings = 5 })
+		forEachLink(nodes, nodes, func(from, to string) { env.Net.SetLink(from, to, memnet.Link{Delay: 10 * time.Millisecond}) })
+
+		var puts sync.WaitGroup
+		for i := range 20 {
+			var headers []string
+			if i%2 == 0 {
+				headers = []string{"X-Cartwheel-Request-Id", fmt.Sprintf("%032x", i+1), "X-Cartwheel-Attempt", "1"}
+			}
+			puts.Go(func() {
+				if resp, err := nodes[i%3].Request("PUT", v1Key, fmt.Sprint(i), headers...); err != nil || resp.Status != 204 {
+					t.Errorf("put %d returned %v, %v", i, resp, err)
+				}
+			})
+		}
+		puts.Wait()
+
+		nodes[0].Want(204, "PUT", v1Key, "last")
+		wantV1Values(t, nodes[1], "last")
 	})
 }
 
