@@ -70,7 +70,8 @@ class Bucket {
     checkOptions(options, ["signal"]);
     await setProperties(this.#remote, properties, options.signal);
   }
-  batch() {
+  batch(/** @type {never[]} */ ...options) {
+    if (options.length > 0) throw new TypeError("batch() has no options. Pass quorums to exec(), and a ttl to each operation.");
     return new Batch(this.#remote, this.#merge);
   }
   async *watch(options = {}) {

@@ -5,6 +5,7 @@ const { formatJson, fromBase64, fromCharset, fromUtf8, parseJson, toUtf8, unesca
 const { CartwheelError, SiblingsError } = require("./errors.js");
 const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
+const OTHER_CHARSET = /charset=(?!"?utf-?8)/i;
 function defaultContentType(value) {
   if (ArrayBuffer.isView(value)) return "application/octet-stream";
   return typeof value === "string" ? "text/plain; charset=utf-8" : "application/json";
@@ -14,7 +15,10 @@ function encodeValue(value, contentType = defaultContentType(value)) {
     return { content_type: contentType, body: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() };
   }
   const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
-  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value, { keepsNumbers: true })) };
+  const body = toUtf8(isText ? value : formatJson(value, { keepsNumbers: true }));
+  const changesText = isText && OTHER_CHARSET.test(contentType) && fromCharset(body, contentType) !== value;
+  if (changesText) throw new TypeError(`A string is sent as UTF-8, so pass bytes for the content type ${contentType}.`);
+  return { content_type: contentType, body };
 }
 function decodeValue(key, { type, value = "", json, base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;

@@ -92,8 +92,8 @@ export interface CallOptions extends Quorums, Abortable {}
 
 export interface WriteOptions {
   /**
-   * The context of an earlier read. The write replaces or removes only what that read returned. With `""`, a put replaces nothing
-   * and adds a sibling, and a delete throws a `TypeError`.
+   * The context of an earlier read. The write replaces or removes only what that read returned. With `""`, a put adds a
+   * sibling if the bucket keeps siblings, and a delete throws a `TypeError`.
    */
   context?: string | undefined;
   /**

@@ -111,7 +111,8 @@ export class Bucket {
   }
 
   /** @type {api.Bucket<T>["batch"]} */
-  batch() {
+  batch(/** @type {never[]} */ ...options) {
+    if (options.length > 0) throw new TypeError("batch() has no options. Pass quorums to exec(), and a ttl to each operation.");
     return new Batch(this.#remote, this.#merge);
   }
 

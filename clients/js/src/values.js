@@ -9,6 +9,7 @@ import { CartwheelError, SiblingsError } from "./errors.js";
 
 export const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 export const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
+const OTHER_CHARSET = /charset=(?!"?utf-?8)/i;
 
 /** @param {unknown} value */
 function defaultContentType(value) {
@@ -26,7 +27,11 @@ export function encodeValue(value, contentType = defaultContentType(value)) {
     return { content_type: contentType, body: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() };
   }
   const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
-  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value, { keepsNumbers: true })) };
+  const body = toUtf8(isText ? value : formatJson(value, { keepsNumbers: true }));
+
+  const changesText = isText && OTHER_CHARSET.test(contentType) && fromCharset(body, contentType) !== value;
+  if (changesText) throw new TypeError(`A string is sent as UTF-8, so pass bytes for the content type ${contentType}.`);
+  return { content_type: contentType, body };
 }
 
 /**

@@ -192,6 +192,15 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       });
     }
 
+    test("a slip in a put or a batch is refused before anything is sent", async () => {
+      const bucket = db.bucket(uniqueName());
+      assert.throws(() => bucket.batch({ ttl: 1000 }), /batch\(\) has no options/);
+      await assert.rejects(bucket.put("k", "é", { contentType: "text/plain; charset=iso-8859-1" }), /pass bytes/);
+
+      await bucket.put("k", "e", { contentType: "text/plain; charset=iso-8859-1" });
+      assert.equal(await bucket.get("k"), "e");
+    });
+
     test("update keeps a content type and an encoding only if they fit the new value", async () => {
       const name = uniqueName();
       const bucket = db.bucket(name, { merge: highest });

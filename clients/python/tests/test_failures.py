@@ -209,10 +209,20 @@ class RetryTest(ScriptedTest):
         for client in (cartwheel.Client, cartwheel.asyncio.Client):
             with self.assertRaisesRegex(ValueError, "unencrypted to http://b.invalid;"):
                 client("https://a.invalid,http://b.invalid", token="t")
+            with self.assertRaisesRegex(ValueError, "unencrypted"):
+                client("http://a.invalid", token="t", allow_insecure_token="false")  # type: ignore[arg-type]
 
             client("http://a.invalid")
             client("http://a.invalid", token="t", allow_insecure_token=True)
             client("https://a.invalid,http://localhost,http://127.0.0.2,http://[::1]", token="t")
+
+    def test_text_is_sent_in_the_charset_of_its_content_type(self) -> None:
+        self.script = [DONE]
+        self.bucket.put("k", "é", content_type="text/plain; charset=iso-8859-1")
+        self.assertEqual(self.received[0].body, b"\xe9")
+
+    def test_a_ttl_is_not_text(self) -> None:
+        self.assertRaisesRegex(TypeError, "number of seconds", self.bucket.put, "k", 1, ttl="1h")
 
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]

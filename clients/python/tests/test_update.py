@@ -35,7 +35,8 @@ class UpdateTest(ClusterTest):
 
     def test_an_update_that_cannot_merge_fails_before_its_change(self) -> None:
         change = mock.Mock()
-        for options in ({}, {"resolve": "lww"}, {"resolve": "siblings"}, {"consistency": "quorum", "r": 1}):
+        rules = [{"resolve": rule} for rule in ("lww", "siblings", "json_merge")]
+        for options in ({}, *rules, {"consistency": "quorum", "r": 1}):
             with self.subTest(options), self.assertRaisesRegex(cartwheel.RequestError, 'type="consistent".*merge='):
                 self.db.bucket(self.name, **options).update("k", change)
 

@@ -48,6 +48,7 @@ class _Operation:
     is_v1: bool = True
     has_callers_id: bool = False
     replaces_current: bool = False  # The node reads the context of this write.
+    is_conditional: bool = False
     session_tokens: Sequence[str] = ()
     error: CartwheelError | None = None  # why the operation could not be sent
 
@@ -93,8 +94,8 @@ class Batch(Generic[V]):
         request_id: str | None = None,
     ) -> "Batch[V]":
         """Add a put. In a consistent bucket type, a context makes the put a compare-and-set."""
-        body, default_type = encode_value(self._codec.to_storable(value))
-        quoted_type = encode_basestring(content_type or default_type).encode()
+        body, content_type = encode_value(self._codec.to_storable(value), content_type)
+        quoted_type = encode_basestring(content_type).encode()
         members = b',"content_type":%b,"base64":"%b"' % (quoted_type, b2a_base64(body, newline=False))
 
         fields = attribute_fields(ttl, meta)
@@ -168,6 +169,7 @@ class Batch(Generic[V]):
 
         outcome = Outcome(write_id, context)
         operation = _Operation(op, key, line + members, outcome, context != "", bool(request_id), replaces_current)
+        operation.is_conditional = "if_match" in fields or "if_none_match" in fields
         self._operations.append(operation)
         return self
 
@@ -226,6 +228,8 @@ class Batch(Generic[V]):
         headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(attempt.number, 2) if is_repeat else 1)}
         body = b"}\n".join([*(operation.line for operation in part), b""])
         query = {**options, "inline_json": False}
+        if any(operation.is_conditional for operation in part):
+            query["consistency"] = "linearizable"  # The node refuses the whole request if a condition is not atomic.
         request = Request("POST", f"{self._path}/batch", query, headers, body, is_v1=part[0].is_v1)
 
         unanswered = deque(part)

@@ -159,7 +159,7 @@ def new_transport(
             raise ValueError("the token is empty or has invalid characters")
     pools = [Endpoint(runtime, url.strip(), tls) for url in urls]
     exposed = [pool.url for pool in pools if not pool.is_private]
-    if token and exposed and not allow_insecure_token:
+    if token and exposed and allow_insecure_token is not True:  # A setting such as "false" must not count.
         raise ValueError(
             f"the token would be sent unencrypted to {', '.join(exposed)}; "
             "use https, or pass allow_insecure_token=True if something else protects the connection"

@@ -61,15 +61,16 @@ def encode_json(value: Any) -> bytes:
     return text.encode()
 
 
-def encode_value(value: Any) -> tuple[bytes, str]:
+def encode_value(value: Any, content_type: str | None = None) -> tuple[bytes, str]:
     """Return the body and the content type with which a value is stored."""
     if isinstance(value, (bytes, bytearray, memoryview)):
-        return bytes(value), "application/octet-stream"
+        return bytes(value), content_type or "application/octet-stream"
     if isinstance(value, str):
-        return value.encode(), "text/plain"
+        charset = parse_content_type(content_type)[1] if content_type else "utf-8"
+        return value.encode(charset), content_type or "text/plain"
     if value is None:
         raise TypeError("None cannot be stored, because it stands for a missing key; use delete to remove a key")
-    return encode_json(value), "application/json"
+    return encode_json(value), content_type or "application/json"
 
 
 def parse_content_type(content_type: str) -> tuple[str, str]:

@@ -156,6 +156,10 @@ func conditions(s *scenario) {
 		}
 		s.expectStored("default", key)
 	})
+
+	mixed := batch("default", request{Op: "put", Key: "plain", Value: "tea"}, request{Op: "put", Key: "conditional", Value: "tea", IfAbsent: true})
+	s.expectOutcome(d.try(mixed), "rejected")
+	s.expectStored("default", "plain")
 }
 
 // metadata checks that every kind of write stores metadata and an expiry time, and that every kind of read returns them.
