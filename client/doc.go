@@ -36,8 +36,8 @@
 //
 // The server merges concurrent changes to counters, sets, maps and HyperLogLog sketches, so these
 // values have no siblings. [Client.Increment] changes a counter, [Client.Apply] applies any
-// [Operation], and [Client.GetTyped] reads a value. [Client.Delete] deletes it. The bucket types
-// "counters", "sets", "gsets", "maps" and "hlls" need no setup:
+// [Operation], and [Client.GetTyped] reads a value. [Client.Delete] deletes it, given its type. The bucket
+// types "counters", "sets", "gsets", "maps" and "hlls" need no setup:
 //
 //	key := client.Key{Type: "sets", Bucket: "carts", Key: "alice"}
 //	_, err := c.Apply(ctx, key, client.SetOp{Add: []string{"milk"}}, client.ApplyOptions{})
@@ -192,7 +192,7 @@
 // # Security
 //
 // [Config.TLS] configures https endpoints, and [Config.Token] is sent as a bearer token. The client
-// never sends a token without TLS, except to the local host. If TLS handshakes are rejected, a call
-// tries each endpoint only once. [Denied] identifies the TLS and authorization errors that a retry
-// cannot fix.
+// sends no token without TLS, except to the local host or with [Config.AllowInsecureToken]. If TLS
+// handshakes are rejected, a call tries each endpoint only once. [Denied] identifies the TLS and
+// authorization errors that a retry cannot fix.
 package client

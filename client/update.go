@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 )
 
 // UpdateOptions are the options of [Client.Update]. Outside a consistent bucket type, either Merge or Resolve must be set.
@@ -16,8 +16,8 @@ type UpdateOptions struct {
 	// whatever the bucket's property "resolve" says. The attributes that it leaves unset are those of
 	// the newest sibling, and the result expires with the sibling that lives longest.
 	Merge func(siblings []Value) (Value, error)
-	// Resolve is an alternative to Merge. It is a rule with which the server merges siblings, as in
-	// [GetOptions.Resolve], except for "lww" and "siblings", which do not merge.
+	// Resolve is an alternative to Merge. It is the rule with which the server merges siblings, which is
+	// "union", "max" or "json_merge".
 	Resolve string
 	// Attempts is the maximum number of read-modify-write cycles if the write is refused because of
 	// other clients. The default is to continue until ctx is done.
@@ -31,11 +31,14 @@ func (o UpdateOptions) validate() error {
 		return fmt.Errorf("client: the number of attempts (%d) is negative: %w", o.Attempts, ErrBadRequest)
 	case o.Merge != nil && o.Resolve != "":
 		return fmt.Errorf("client: an update can have Merge or Resolve, but not both: %w", ErrBadRequest)
-	case o.Resolve == ResolveSiblings || o.Resolve == "lww":
+	case o.Resolve != "" && !slices.Contains(mergingRules, o.Resolve):
 		return fmt.Errorf("client: the rule %q does not merge concurrent changes; %s: %w", o.Resolve, updateRemedies, ErrBadRequest)
 	}
 	return nil
 }
+
+// mergingRules are the values of Resolve that combine all siblings. The value "default" could stand for "lww".
+var mergingRules = []string{"union", "max", "json_merge"}
 
 const updateRemedies = `use the bucket type "consistent", in which an update is atomic, or set UpdateOptions.Merge in a bucket that keeps siblings`
 
@@ -51,7 +54,8 @@ const updateRemedies = `use the bucket type "consistent", in which an update is 
 //
 // In other bucket types, concurrent updates become siblings, which the next Update merges with opts.Merge
 // or opts.Resolve. Without either option, or in a bucket in which the last write wins, Update fails
-// with [ErrBadRequest] before it calls change.
+// with [ErrBadRequest] before it calls change. After a [*QuorumError] or an [*IndeterminateError] from
+// the write, the change may have been stored.
 //
 // The new value keeps the content type, the metadata, the index terms and the expiry time, unless
 // change sets them. An empty map clears Meta or Extra. A TTL renews the expiry time, and [Never] clears it.
@@ -78,10 +82,10 @@ func (c *Client) Update(
 
 		obj, err := c.Put(ctx, key, value, put)
 		if err == nil {
-			obj.Values = []Value{value}
+			obj.Values = []Value{value.asWritten()}
 			return obj, nil
 		}
-		if !isOvertaken(err, current) {
+		if !isOvertaken(err) {
 			return nil, err
 		}
 
@@ -109,20 +113,11 @@ func applyChange(current *Value, change func(Value, bool) (Value, error)) (Value
 	return value.withKeptExpiry(), err
 }
 
-// isOvertaken reports whether the write of an update was refused because the value that was read has changed or expired.
-func isOvertaken(err error, read *Value) bool {
-	if _, isUnknown := errors.AsType[*IndeterminateError](err); isUnknown {
-		return false
-	}
-
-	// A node refuses an expiry time that has passed.
-	hasExpired := read != nil && !read.Expires.IsZero() && time.Since(read.Expires).Abs() < expiryRace
-	return errors.Is(err, ErrPrecondition) || errors.Is(err, ErrBadRequest) && hasExpired
+// isOvertaken reports whether no attempt of an update's write was applied, because the value that was read has changed.
+func isOvertaken(err error) bool {
+	_, isUnknown := errors.AsType[*IndeterminateError](err)
+	return errors.Is(err, ErrPrecondition) && !isUnknown
 }
-
-// expiryRace is how close to a value's expiry time a refused write must be to count as overtaken by that expiry. It allows for
-// differences between clocks, and limits how long Update repeats a write that is invalid for another reason.
-const expiryRace = 5 * time.Second
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
 // and the options for the write that replaces exactly that value.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"mime"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -62,6 +63,18 @@ func (v Value) withAttributesOf(old Value) (Value, error) {
 func (v Value) withKeptExpiry() Value {
 	if v.TTL == 0 && v.ExpireAt.IsZero() {
 		v.ExpireAt = v.Expires
+	}
+	return v
+}
+
+// asWritten returns v without the fields that describe the value which it has replaced. Only the node knows
+// the expiry time that results from a TTL.
+func (v Value) asWritten() Value {
+	v.VTag = ""
+	v.LastModified = time.Time{}
+	v.Expires = time.Time{}
+	if v.TTL == 0 {
+		v.Expires = v.ExpireAt
 	}
 	return v
 }

@@ -34,7 +34,7 @@ func TestGoClient(t *testing.T) {
 		c, err := client.New(cfg)
 		must(t, "create the client", err)
 		defer c.Close()
-		_, err = c.Put(t.Context(), client.Key{Bucket: "ready", Key: "k"}, client.Value{}, client.PutOptions{Quorum: client.Quorum{W: "all", PW: "all"}})
+		_, err = c.Put(t.Context(), client.Key{Bucket: "ready", Key: "k"}, emptyValue, client.PutOptions{Quorum: client.Quorum{W: "all", PW: "all"}})
 		must(t, "write to all nodes", err)
 		for _, part := range []struct {
 			name string
@@ -53,6 +53,8 @@ func TestGoClient(t *testing.T) {
 		}
 	})
 }
+
+var emptyValue = client.Value{ContentType: "text/plain"}
 
 func must(t *testing.T, what string, err error) {
 	t.Helper()
@@ -95,7 +97,7 @@ func checkTypes(t *testing.T, c *client.Client, awaitProperties func()) {
 func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	ctx, k := t.Context(), client.Key{Bucket: "conditions", Key: "k"}
 	for _, condition := range []client.Conditions{{IfNoneMatch: "*"}, {IfMatch: "*"}, {IfUnmodifiedSince: time.Now()}} {
-		_, putErr := c.Put(ctx, k, client.Value{}, client.PutOptions{Conditions: condition})
+		_, putErr := c.Put(ctx, k, emptyValue, client.PutOptions{Conditions: condition})
 		_, deleteErr := c.Delete(ctx, k, client.DeleteOptions{Conditions: condition})
 		if !errors.Is(putErr, client.ErrBadRequest) || !errors.Is(deleteErr, client.ErrBadRequest) {
 			t.Errorf("%+v in an ordinary bucket: %v, and %v", condition, putErr, deleteErr)
@@ -113,7 +115,7 @@ func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	_, err = c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
 	must(t, "the same write again", err)
 	opts.IdempotencyKey = "another"
-	if _, err := c.Put(ctx, k, client.Value{}, opts); !errors.Is(err, client.ErrPrecondition) {
+	if _, err := c.Put(ctx, k, emptyValue, opts); !errors.Is(err, client.ErrPrecondition) {
 		t.Errorf("another write: %v", err)
 	}
 	got, err := c.Get(ctx, k, client.GetOptions{})
@@ -131,9 +133,9 @@ func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	must(t, "guard a bucket", c.SetProperties(ctx, client.Bucket{Name: "guarded"}, map[string]any{"require_context": true}))
 	awaitProperties()
 	k = client.Key{Bucket: "guarded", Key: "k"}
-	_, err = c.Put(ctx, k, client.Value{}, client.PutOptions{})
+	_, err = c.Put(ctx, k, emptyValue, client.PutOptions{})
 	must(t, "the first write of a key", err)
-	if _, err := c.Put(ctx, k, client.Value{}, client.PutOptions{}); !errors.Is(err, client.ErrContextRequired) {
+	if _, err := c.Put(ctx, k, emptyValue, client.PutOptions{}); !errors.Is(err, client.ErrContextRequired) {
 		t.Errorf("a blind write: %v", err)
 	}
 }
@@ -211,6 +213,7 @@ func checkBatches(t *testing.T, c *client.Client) {
 	}
 	got, err := c.BatchDo(ctx, bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all"}})
 	must(t, "batch", err)
+	time.Sleep(time.Second) // Only then does a single read show the time of the write.
 	alone, err := c.Get(ctx, bucket.Key("a"), client.GetOptions{})
 	must(t, "get", err)
 	if o := got[2].Object; o == nil || o.Context == "" || o.ETag != alone.ETag || fmt.Sprint(o.Values) != fmt.Sprint(alone.Values) || o.Receipt.N != 3 {
@@ -239,12 +242,12 @@ func checkLists(t *testing.T, c *client.Client) {
 	var want []string
 	for i := range 250 {
 		want = append(want, fmt.Sprintf("k %03d", i))
-		ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: want[i]})
+		ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: want[i], Value: emptyValue})
 	}
 	_, err := c.BatchDo(ctx, bucket, ops, client.BatchOptions{})
 	must(t, "fill the bucket", err)
 	odd := "k\xff%41+/"
-	_, err = c.Put(ctx, bucket.Key(odd), client.Value{}, client.PutOptions{})
+	_, err = c.Put(ctx, bucket.Key(odd), emptyValue, client.PutOptions{})
 	must(t, "put an odd key", err)
 	want = append(want, odd)
 	keys, err := collect(c.Keys(ctx, bucket, client.ListOptions{}))

@@ -110,7 +110,7 @@ func (c *awareClient) putAll(bucket client.Bucket) time.Duration {
 func (c *awareClient) learn(bucket client.Bucket) {
 	c.env.T.Helper()
 	for range 2 {
-		_, err := c.Put(c.env.T.Context(), bucket.Key("first"), client.Value{}, client.PutOptions{})
+		_, err := c.Put(c.env.T.Context(), bucket.Key("first"), emptyValue, client.PutOptions{})
 		nodetest.Must(c.env.T, err)
 		time.Sleep(1100 * time.Millisecond)
 	}
@@ -193,7 +193,7 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*nodetest.No
 		counter, register := client.Key{Bucket: "counted", Key: name}, linearizable.Key(name)
 		for key, write := range map[client.Key]func() error{
 			counter:  func() error { _, err := c.Increment(t.Context(), counter, 1, client.ApplyOptions{}); return err },
-			register: func() error { _, err := c.Put(t.Context(), register, client.Value{}, client.PutOptions{}); return err },
+			register: func() error { _, err := c.Put(t.Context(), register, emptyValue, client.PutOptions{}); return err },
 		} {
 			c.takeWritten()
 			nodetest.Must(t, write())
@@ -206,7 +206,7 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*nodetest.No
 	bucket, groups := client.Bucket{Name: "b"}, map[string][]client.BatchOp{}
 	for _, key := range nodetest.NumberedKeys("batch", 80) {
 		to := c.Coordinator(bucket.Key(key))
-		groups[to] = append(groups[to], client.BatchOp{Kind: client.BatchPut, Key: key})
+		groups[to] = append(groups[to], client.BatchOp{Kind: client.BatchPut, Key: key, Value: emptyValue})
 	}
 	if n := forwardedDuring(nodes, func() {
 		for _, ops := range groups {

@@ -19,7 +19,9 @@ func TestOnlyAGeneratedIDMarksAFirstAttempt(t *testing.T) {
 	for line, want := range map[string]string{
 		"put b k v --type t --if-absent": "(1)",
 		"delete b k --type consistent":   "(1)",
-		"put b k v":                      "()",
+		"put b k v":                      "(1)",
+		"put b k v --replace=false":      "()",
+		"put b k v --context c":          "()",
 		"put b k v --type t --if-absent --request-id " + client.NewRequestID(): "()",
 		"delete b k --type consistent --request-id " + client.NewRequestID():   "()",
 	} {

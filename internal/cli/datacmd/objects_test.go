@@ -20,13 +20,15 @@ func TestPutGetDelete(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "k", "--context-only").Expect(t, "context", 0, "c\n")
 	clitest.Run(t, "", "put", "b", "k", "two", "--context", "c\n", "-v").Expect(t, "put with context", 0, clitest.FakeReceipt+"\n")
 	clitest.Run(t, "", "get", "b", "k", "-v").Expect(t, "verbose get", 0, "two", "context: cc", "receipt: "+clitest.FakeReceipt)
-	clitest.Run(t, "", "put", "b", "k", "three").Expect(t, "blind put", 0, "", "cartwheel: b/k now has siblings", "get --help")
+	clitest.Run(t, "", "put", "b", "k", "three", "--replace=false").Expect(t, "put of a sibling", 0, "")
 	if got := f.Values("/buckets/b/keys/k"); strings.Join(got, " ") != "two three" {
 		t.Errorf("the key holds %q", got)
 	}
-	clitest.Run(t, "", "delete", "b", "k", "--context", "ccc", "--verbose").Expect(t, "delete", 0, clitest.FakeReceipt+"\n")
+	clitest.Run(t, "", "put", "b", "k", "four").Expect(t, "put without a context", 0, "")
+	clitest.Run(t, "", "get", "b", "k").Expect(t, "get of the replacement", 0, "four")
+	clitest.Run(t, "", "delete", "b", "k", "--context", "cccc", "--verbose").Expect(t, "delete", 0, clitest.FakeReceipt+"\n")
 	clitest.Run(t, "", "get", "b", "k").Expect(t, "get of deleted", 3, "", "b/k was deleted")
-	clitest.Run(t, "", "get", "b", "k", "--context-only").Expect(t, "context of deleted", 3, "cccd\n", "deleted")
+	clitest.Run(t, "", "get", "b", "k", "--context-only").Expect(t, "context of deleted", 3, "ccccd\n", "deleted")
 	clitest.Run(t, "", "get", "b", "never", "--context-only").Expect(t, "context of nothing", 3, "", "not found")
 	clitest.Run(t, "", "delete", "b", "k").Expect(t, "delete again", 3, "", "cartwheel: nothing to delete: b/k was already deleted\n")
 	clitest.Run(t, "", "delete", "b", "never").Expect(t, "delete of nothing", 3, "", "cartwheel: nothing to delete: b/never was not found\n")
@@ -39,6 +41,7 @@ func TestPutRefusesAMistakenValue(t *testing.T) {
 	clitest.Run(t, "", "put", "b", "k", "kept").Expect(t, "put", 0, "")
 
 	clitest.Run(t, "", "put", "b", "k").Expect(t, "a failed pipe", 2, "", "--content-type text/plain")
+	clitest.Run(t, "\n", "put", "b", "k").Expect(t, "the echo of an unset variable", 2, "", "--content-type text/plain")
 	clitest.Run(t, "", "put", "b", "k", "").Expect(t, "an unset variable", 2, "", "--content-type text/plain")
 	clitest.Run(t, "\n", "put", "b", "k", "--content-type", "application/json").Expect(t, "blank JSON", 2, "", "is empty")
 	clitest.Run(t, "", "put", "b", "k", "@file").Expect(t, "a file as in curl", 2, "", "< FILE")
@@ -89,7 +92,7 @@ func TestPutSendsItsFlags(t *testing.T) {
 func TestGetPrintsSiblings(t *testing.T) {
 	clitest.StartFakeNode(t)
 	for _, v := range []string{"one\n", "two", ""} {
-		clitest.Run(t, v, "put", "b", "k", "--content-type", "text/plain")
+		clitest.Run(t, v, "put", "b", "k", "--content-type", "text/plain", "--replace=false")
 	}
 	want := "--- sibling 1 of 3: vtag=v1 content-type=\"text/plain\" bytes=4\none\n" +
 		"--- sibling 2 of 3: vtag=v2 content-type=\"text/plain\" bytes=3\ntwo\n" +
@@ -106,7 +109,7 @@ func TestGetPrintsSiblings(t *testing.T) {
 func TestGetJSON(t *testing.T) {
 	clitest.StartFakeNode(t)
 	clitest.Run(t, "<text>", "put", "b", "k", "--content-type", "text/plain", "--meta", "a=b")
-	clitest.Run(t, "\xff\x00", "put", "b", "k")
+	clitest.Run(t, "\xff\x00", "put", "b", "k", "--replace=false")
 	got := clitest.Run(t, "", "get", "b", "k", "--json")
 	var o struct {
 		Type, Bucket, Key, Context string
@@ -282,45 +285,25 @@ func TestNodeNotReadyIsNotAQuorumError(t *testing.T) {
 	}
 }
 
-func TestPutReportsSiblingsWithoutReadQuorum(t *testing.T) {
-	f := clitest.StartFakeNode(t)
-	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-		unavailable := r.Method == http.MethodHead && r.URL.Query().Get("r") != "1"
-		if unavailable {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-		return unavailable
-	}
-	clitest.Run(t, "", "put", "b", "k", "one", "--w", "1").Expect(t, "first value", exit.OK, "")
-	clitest.Run(t, "", "put", "b", "k", "two", "--w", "1").Expect(t, "second value", exit.OK, "", "b/k now has siblings")
-}
-
-func TestPutWarnsOfSiblingsThatReadsHide(t *testing.T) {
-	f := clitest.StartFakeNode(t)
-	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-		isRead := r.Method != http.MethodPut
-		resolves := isRead && strings.HasPrefix(r.URL.Path, "/buckets/resolved/") && r.FormValue("resolve") != "siblings"
-		if resolves {
-			w.Header().Set("X-Cartwheel-Receipt", clitest.FakeReceipt+" resolved=lww")
-		}
-		return resolves
+// An unset variable must not turn a request into one for other values, another bucket type or another field.
+func TestEmptyFlagsAndArgumentsSendNothing(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(_ http.ResponseWriter, r *http.Request, _ []byte) bool {
+		t.Errorf("the command has sent %s %s", r.Method, r.URL)
+		return false
 	}
 
-	for bucket, second := range map[string]string{"identical": "one", "resolved": "two"} {
-		clitest.Run(t, "", "put", bucket, "k", "one").Expect(t, bucket, exit.OK, "")
-		clitest.Run(t, "", "put", bucket, "k", second, "--ttl", "1").
-			Expect(t, bucket, exit.OK, "", "now has siblings", "--replace", "--ttl applies only to the new sibling")
+	for line, want := range map[string]string{
+		"put|b|k|v|--context|":      "--context is empty",
+		"put|b|k|v|--context|\n":    "--context is empty",
+		"put|b|k|v|--type|":         "--type is empty",
+		"put|b||v":                  "argument 2 is empty",
+		"delete|b|k|--context|":     "--context is empty",
+		"delete|b|k|--context|\n":   "--context is empty",
+		"incr|b|k|--type|":          "--type is empty",
+		"index|add|b|name_bin|":     "argument 3 is empty",
+		"index|add||name_bin|/name": "argument 1 is empty",
+		"query|b|name_bin|a|":       "argument 4 is empty",
+	} {
+		clitest.Run(t, "", strings.Split(line, "|")...).Expect(t, line, exit.Usage, "", want)
 	}
-}
-
-func TestDeleteWarnsOfAnEmptyContext(t *testing.T) {
-	clitest.StartFakeNode(t)
-	for _, context := range []string{"", "\n"} {
-		clitest.Run(t, "", "put", "b", "k", "one").Expect(t, "put", 0, "")
-		clitest.Run(t, "", "delete", "b", "k", "--context", context).Expect(t, "delete", 0, "", "--context is empty", "b/k", "${CONTEXT:?}")
-		clitest.Run(t, "", "get", "b", "k").Expect(t, "get", 3, "", "b/k was deleted")
-	}
-
-	clitest.Run(t, "", "put", "b", "k", "one").Expect(t, "put", 0, "")
-	clitest.Run(t, "", "delete", "b", "k").Expect(t, "delete without the flag", 0, "")
 }

@@ -50,9 +50,7 @@ See docs/develop/indexes.md.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name, q.Index, q.From = args[0], args[1], args[2]
 			if len(args) == 4 {
-				if q.To = args[3]; q.To == "" {
-					return exit.Usagef("TO must not be empty; omit TO to find only the term FROM")
-				}
+				q.To = args[3]
 			}
 			if q.Resolve != "" && !q.Values {
 				return exit.Usagef("--resolve needs --values")

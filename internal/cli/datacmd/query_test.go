@@ -33,7 +33,6 @@ func TestQueryAndIndexCommands(t *testing.T) {
 	clitest.Run(t, "", "keys", "b", "--values", "--json").Expect(t, "a list with values", 0,
 		"{\"objects\": [\n  "+`{"key":"k\u001b","context":"c","values":[{"vtag":"","content_type":"","deleted":false,"value":"a\nb"}]}`+"\n]}\n")
 	clitest.Run(t, "", "query", "b", "n_int", "1").Expect(t, "a query during a build", exit.Quorum, "", "is being built: 40%")
-	clitest.Run(t, "", "query", "b", "n_int", "1", "").Expect(t, "an empty bound", exit.Usage, "", "TO must not be empty")
 	clitest.Run(t, "", "index", "list", "b").Expect(t, "the indexes", 0, "NAME   POINTERS  STATE\nn_int  /n        building, 40%\n")
 }
 

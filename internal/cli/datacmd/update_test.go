@@ -18,12 +18,18 @@ func echoUpdates(f *clitest.FakeNode) {
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, body []byte) bool {
 		w.Header().Set("X-Cartwheel-Receipt", "attempt="+r.Header.Get("X-Cartwheel-Attempt")+" ttl="+r.Header.Get("X-Cartwheel-Expires"))
 		switch query := r.URL.Query(); {
+		case r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/counters/riak"):
+			fmt.Fprint(w, 7)
+		case r.Method == http.MethodGet:
+			w.WriteHeader(http.StatusNotFound)
+		case strings.HasSuffix(r.URL.Path, "/gone"):
+			w.WriteHeader(http.StatusNoContent)
 		case strings.HasSuffix(r.URL.Path, "/down"):
 			http.Error(w, "W-value unsatisfied: 1/2", http.StatusServiceUnavailable)
 		case r.Method == http.MethodPut:
 			w.Header().Set("X-Cartwheel-Error-Code", "wrong_data_type")
 			http.Error(w, "this bucket has the data type set, so it does not accept plain values", http.StatusConflict)
-		case query.Has("returnvalue") && !strings.HasSuffix(r.URL.Path, "/gone"):
+		case query.Has("returnvalue"):
 			_, _ = w.Write(body)
 		case query.Has("returnbody"):
 			fmt.Fprintf(w, `{"type":"set","value":%s}`, body)
@@ -35,7 +41,6 @@ func echoUpdates(f *clitest.FakeNode) {
 }
 
 func TestIncr(t *testing.T) {
-	legacy := []string{"new legacy counter", "--type counters"}
 	echoUpdates(clitest.StartFakeNode(t))
 	for _, tc := range []struct {
 		args   string
@@ -43,10 +48,10 @@ func TestIncr(t *testing.T) {
 		stdout string
 		words  []string
 	}{
-		{"incr b k", 0, "1\n", legacy},
-		{"incr b k +5", 0, "5\n", legacy},
-		{"incr b k -15 --w 2", 0, "-15\n", legacy},
-		{"incr b k -- -5", 0, "-5\n", legacy},
+		{"incr b k", 0, "1\n", nil},
+		{"incr b k +5", 0, "5\n", nil},
+		{"incr b k -15 --w 2", 0, "-15\n", nil},
+		{"incr b k -- -5", 0, "-5\n", nil},
 		{"--type counters incr --notfound-ok b -7 -9223372036854775808", 0, "-9223372036854775808\n", nil},
 		{"incr b k -5 -q", 0, "", nil},
 		{"incr b k -v --ttl 2m -5", 0, "-5\n", []string{"attempt=1 ttl=+120000ms"}},
@@ -58,6 +63,9 @@ func TestIncr(t *testing.T) {
 		{"incr b k -5 --type", 2, "", []string{"flag needs an argument: --type"}},
 		{"incr b k -x", 2, "", []string{"unknown shorthand flag"}},
 		{"incr b k -q --json", 2, "", []string{"--quiet cannot be combined"}},
+		{"incr b riak", 1, "", []string{`give the type "default"`, `or the type "counters"`}},
+		{"incr b riak --type default", 0, "1\n", nil},
+		{"incr b riak --type counters", 0, "1\n", nil},
 		{"incr b gone", 0, "", []string{"the update succeeded, but"}},
 		{"incr b down", 5, "", []string{"W-value unsatisfied", "retry safely with --request-id"}},
 		{"put b k v --type sets", 1, "", []string{"cartwheel incr", "cartwheel update"}},

@@ -16,10 +16,10 @@ import (
 )
 
 // FakeNode is an in-memory node that stores objects as the HTTP API specifies: a write without the
-// current context adds a sibling. Mu guards the other fields.
+// current context adds a sibling, except that a /v1 PUT without any context replaces all values. Mu guards the other fields.
 type FakeNode struct {
 	Mu      sync.Mutex
-	Objects map[string]*FakeObject // by escaped path
+	Objects map[string]*FakeObject // by escaped path, without /v1
 	Puts    []*http.Request        // the PUT requests received, without their bodies
 	Batches []int                  // the number of lines in each batch
 	// OmitContexts makes batch responses omit the contexts, as a node does that owns none of the
@@ -104,7 +104,7 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	if code := response.Header().Get("X-Cartwheel-Error-Code"); code != "" {
 		out["code"] = code
 	}
-	if o := f.Objects[one.URL.EscapedPath()]; o != nil && (l.Op == "get" || len(o.values) == 1 && !f.OmitContexts) {
+	if o := f.Objects[objectPath(one)]; o != nil && (l.Op == "get" || len(o.values) == 1 && !f.OmitContexts) {
 		out["context"] = o.Context
 	}
 	err := json.NewEncoder(w).Encode(out)
@@ -119,10 +119,10 @@ func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []by
 		return
 	}
 	w.Header().Set("X-Cartwheel-Receipt", FakeReceipt)
-	o := f.Objects[r.URL.EscapedPath()]
+	o := f.Objects[objectPath(r)]
 	if o == nil {
 		o = &FakeObject{}
-		f.Objects[r.URL.EscapedPath()] = o
+		f.Objects[objectPath(r)] = o
 	}
 	switch r.Method {
 	case http.MethodPut:
@@ -141,8 +141,10 @@ func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []by
 	}
 }
 
-// put adds body as a sibling, or replaces all values if the request has the current context. It
-// ignores a repeated request id.
+// objectPath returns the index of a request's object in FakeNode.Objects.
+func objectPath(r *http.Request) string { return strings.TrimPrefix(r.URL.EscapedPath(), "/v1") }
+
+// put adds body as a sibling, or replaces all values. It ignores a repeated request id.
 func (o *FakeObject) put(r *http.Request, body []byte) {
 	id := r.Header.Get("X-Cartwheel-Request-Id")
 	for _, v := range o.values {
@@ -150,7 +152,8 @@ func (o *FakeObject) put(r *http.Request, body []byte) {
 			return
 		}
 	}
-	if r.Header.Get("X-Riak-Vclock") == o.Context {
+	context := r.Header.Get("X-Riak-Vclock")
+	if context == o.Context || context == "" && strings.HasPrefix(r.URL.Path, "/v1/") {
 		o.values = nil
 	}
 	h := http.Header{"Content-Type": r.Header["Content-Type"], "Etag": {fmt.Sprintf(`"v%d"`, len(o.values)+1)}}

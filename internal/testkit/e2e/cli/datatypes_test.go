@@ -23,13 +23,14 @@ func (c commandRunner) checkDataTypes(t *testing.T) {
 	c.expect(t, words("get carts anna --type sets"), 3, "", "sets/carts/anna was deleted")
 	c.expect(t, words("get carts anna --type gsets"), 3, "", "was not found")
 
-	retried := words("incr pages home 9007199254740993 --request-id " + strings.Repeat("a", 32))
-	c.expect(t, retried, 0, "9007199254740993\n", "legacy counter")
-	c.expect(t, retried, 0, "9007199254740993\n", "legacy counter")
+	retried := words("incr pages home 9007199254740993 --type default --request-id " + strings.Repeat("a", 32))
+	c.expect(t, retried, 0, "9007199254740993\n")
+	c.expect(t, retried, 0, "9007199254740993\n")
 	c.expect(t, words("get pages home"), 0, "9007199254740993\n")
+	c.expect(t, words("incr pages home"), 1, "", `give the type "default"`)
 	c.expect(t, words("put pages plain text --content-type application/riak_counter"), 0, "")
 	c.expect(t, words("get pages plain"), 0, "text")
-	c.expect(t, words("incr pages plain"), 1, "", "the key is not a counter")
+	c.expect(t, words("incr pages plain --type default"), 1, "", "the key is not a counter")
 }
 
 // checkTypedClient checks that a real node understands the Go client's operations, and that the client understands the
@@ -76,7 +77,7 @@ func checkTypedClient(t *testing.T, endpoints []string) {
 	if _, err := c.Apply(t.Context(), key, client.MapOp{}, client.ApplyOptions{RequestID: first.RequestID}); !errors.Is(err, client.ErrRequestIDReused) {
 		t.Errorf("a reused request id returned %v", err)
 	}
-	if _, err := c.GetTyped(t.Context(), client.Key{Bucket: "pages", Key: "plain"}, client.TypedGetOptions{}); !errors.Is(err, client.ErrWrongType) {
+	if _, err := c.GetTyped(t.Context(), client.Key{Type: "default", Bucket: "pages", Key: "plain"}, client.TypedGetOptions{}); !errors.Is(err, client.ErrWrongType) {
 		t.Errorf("the read of a plain value returned %v", err)
 	}
 	monday, err := c.GetTyped(t.Context(), client.Key{Type: "hlls", Bucket: "visitors", Key: "monday"}, client.TypedGetOptions{IncludeSketch: true})

@@ -28,7 +28,7 @@ func TestExportAndLoad(t *testing.T) {
 	defer c.Close()
 	put := func(key string, v client.Value) {
 		t.Helper()
-		if _, err := c.Put(t.Context(), client.Key{Bucket: "b", Key: key}, v, client.PutOptions{}); err != nil {
+		if _, err := c.Put(t.Context(), client.Key{Bucket: "b", Key: key}, v, client.PutOptions{AddSibling: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

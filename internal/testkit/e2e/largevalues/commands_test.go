@@ -52,7 +52,7 @@ $ head -c 1000 value > resumed
 $ curl -fsS -C - -o resumed $CARTWHEEL_ENDPOINT/v1/types/consistent/buckets/copy/keys/k
 $ cmp resumed value
 $ cartwheel props b max_value_bytes=10
-$ cartwheel put b k small
+$ cartwheel put b k small --replace=false
 $ cartwheel export b > siblings.jsonl
 $ cartwheel load b siblings.jsonl || echo refused
 refused
@@ -81,12 +81,12 @@ $ for bucket in b two three; do cartwheel props $bucket max_value_bytes=8000000;
 	// Each node accepts siblings while the other is down. As JSON strings, these values would have 48 MB each.
 	nodes[1].Stop(t, syscall.SIGTERM)
 	runCommandsAt(t, nodes[0], dir, `
-$ for byte in '\1' '\2'; do head -c 8000000 /dev/zero | tr '\0' $byte | cartwheel put b k --w 1; done`)
+$ for byte in '\1' '\2'; do head -c 8000000 /dev/zero | tr '\0' $byte | cartwheel put b k --w 1 --replace=false; done`)
 	nodes[0].Stop(t, syscall.SIGTERM)
 	nodes[1].Start(t)
 	nodes[1].AwaitReady(t)
 	runCommandsAt(t, nodes[1], dir, `
-$ head -c 8000000 /dev/zero | cartwheel put b k --w 1`)
+$ head -c 8000000 /dev/zero | cartwheel put b k --w 1 --replace=false`)
 	e2e.Restart(t, nodes, nodes[0])
 
 	runCommandsAt(t, nodes[0], dir, `

@@ -47,7 +47,7 @@ func TestDropAndCleanUp(t *testing.T) {
 	n.expectCommand("put mine k v", 0)
 	n.expectCommand("bucket drop mine", 2, "add --yes")
 	n.expectCommand("bucket drop mine --before 2001-01-01T00:00:00Z", 2, "that were written before 2001")
-	n.expectCommand("bucket drop mine --yes --before=", 2, "is not a valid time")
+	n.expectCommand("bucket drop mine --yes --before=", 2, "--before is empty")
 	n.expectCommand("bucket drop mine --yes --type none", 3, "Unknown bucket type")
 	n.expectCommand("bucket drop mine --yes --before 2001-01-01T00:00:00Z", 0, "dropped 0 keys from mine; kept 1")
 	for _, run := range []string{ // Each run is longer than a stall of the process on a busy machine.

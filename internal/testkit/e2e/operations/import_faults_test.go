@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,7 +49,7 @@ func (m migration) omit(every int, keys ...string) {
 }
 
 func (m migration) command(flags string) string {
-	return "import --from-riak " + m.riak.url + " --type=" + m.bucket.Type + " " + flags
+	return "import --from-riak " + m.riak.url + " --type=" + cmp.Or(m.bucket.Type, "default") + " " + flags
 }
 
 func (m migration) expectImport(flags string, code int, texts ...string) {

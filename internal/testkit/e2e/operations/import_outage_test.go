@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
@@ -21,7 +22,7 @@ func testOutdatedReplicas(m migration) {
 		})
 		m.expectImport("--keep-props", 0, "2 copied")
 		m.expectImport("--keep-props --replace --delete-surplus", 0, "1 copied", "1 deleted from Cartwheel")
-		m.expectCommand("export "+m.bucket.Name+" --type="+typ, 0, "4242", "exported 1 key")
+		m.expectCommand("export "+m.bucket.Name+" --type="+cmp.Or(typ, "default"), 0, "4242", "exported 1 key")
 	}
 }
 

@@ -140,7 +140,7 @@ func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
 	defer c.Close()
 	expectValue := func(typ, want string) {
 		t.Helper()
-		v, err := c.GetTyped(t.Context(), client.Key{Type: typ, Bucket: "typed", Key: "k"}, client.TypedGetOptions{})
+		v, err := c.GetTyped(t.Context(), client.Key{Type: cmp.Or(typ, "default"), Bucket: "typed", Key: "k"}, client.TypedGetOptions{})
 		if err != nil || string(v.JSON) != want {
 			t.Errorf("the type %q has %+v, %v; want %s", typ, v, err, want)
 		}
@@ -150,22 +150,23 @@ func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
 		{"", "5", "-3"}, {"hits", "9007199254740993", "8"}, {"tags", `["a","b"]`, `["b","c"]`}, {"seen", `["a"]`, `["a","b"]`},
 		{"maps", `{"f_flag":true,"m_map":{"n_counter":2,"s_set":["x"]},"r_register":"r"}`, `{"f_flag":false,"m_map":{"n_counter":3}}`},
 	} {
+		importType := command + cmp.Or(row.typ, "default")
 		dataType := cmp.Or(riakDataTypes[row.typ], "counter")
 		riak.set(row.typ, "typed", "k", riakTyped(dataType, row.first))
 		riak.set(row.typ, "typed", "deleted", riakTombstone)
-		n.expectCommand(command+row.typ, 0, "1 key in Riak, 1 in Cartwheel; 1 copied, 1 deleted in Riak")
-		n.expectCommand(command+row.typ, 0, "0 copied, 1 already present")
+		n.expectCommand(importType, 0, "1 key in Riak, 1 in Cartwheel; 1 copied, 1 deleted in Riak")
+		n.expectCommand(importType, 0, "0 copied, 1 already present")
 		riak.set(row.typ, "typed", "k", riakTyped(dataType, row.second))
-		n.expectCommand(command+row.typ, 1, "1 different and left unchanged")
+		n.expectCommand(importType, 1, "1 different and left unchanged")
 		expectValue(row.typ, row.first)
-		n.expectCommand(command+row.typ+" --replace", 0, "1 copied")
+		n.expectCommand(importType+" --replace", 0, "1 copied")
 		expectValue(row.typ, row.second)
 	}
 
 	riak.set("", "typed", "k", riakTyped("counter", "2"), riakTyped("counter", "3"))
 	n.expectCommand("delete typed k", 0)
-	n.expectCommand(command, 1, "the key was deleted in Cartwheel")
-	n.expectCommand(command+" --replace", 0, "1 copied")
+	n.expectCommand(command+"default", 1, "the key was deleted in Cartwheel")
+	n.expectCommand(command+"default --replace", 0, "1 copied")
 	expectValue("", "5")
 
 	riak.set("tags", "typed", "k", riakTyped("set", `["a",null]`))

@@ -18,7 +18,7 @@ import (
 // a counter and to the size of a set, and print both.
 var cacheRounds = map[string]string{
 	"command": `cartwheel get command k >/dev/null 2>&1 || test $ROUND = 1
-cartwheel put command k $ROUND --replace
+cartwheel put command k $ROUND
 cartwheel put command $ROUND x
 echo $(cartwheel get command k) $(cartwheel count command)`,
 
@@ -73,7 +73,7 @@ func TestClientsBehindCachingProxy(t *testing.T) {
 			if got := sendRequest(t, "GET", addr, path, "", "Authorization", "Bearer "+s.env["CARTWHEEL_TOKEN"]); got.body != "3" {
 				t.Fatalf("the first read returns %d %s", got.status, got.body)
 			}
-			s.runStep(e2e.Step{Commands: "cartwheel put command k 4 --replace"})
+			s.runStep(e2e.Step{Commands: "cartwheel put command k 4"})
 			again := sendRequest(t, "GET", addr, path, "")
 			if mode == "off" && again.body != "4" {
 				t.Errorf("the proxy has cached a plain value: %d %s", again.status, again.body)
@@ -146,7 +146,7 @@ func runGoCacheRound(t *testing.T, s *deployment, round int) {
 		t.Fatal(err)
 	}
 	_, putErr := c.Put(ctx, key, client.Value{Body: []byte(text)}, replace)
-	_, createErr := c.Put(ctx, client.Key{Bucket: "go", Key: text}, client.Value{}, client.PutOptions{})
+	_, createErr := c.Put(ctx, client.Key{Bucket: "go", Key: text}, client.Value{Body: []byte(text)}, client.PutOptions{})
 	_, incrementErr := c.Increment(ctx, counterKey, 1, client.ApplyOptions{})
 
 	object, getErr := c.Get(ctx, key, client.GetOptions{})
