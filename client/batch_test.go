@@ -85,6 +85,7 @@ func TestBatchLineEncoding(t *testing.T) {
 			Meta: map[string]string{"color": "red"}, Body: []byte("grün\n"),
 			Extra: http.Header{"Link": {"<l>", "<m>"}, "X-Riak-Index-Age_int": {"1", "2"}}}},
 		{Kind: client.BatchPut, Key: "k", RequestID: id, Value: client.Value{Body: []byte{0xff, 0}}},
+		{Kind: client.BatchPut, Key: "k", RequestID: id, Value: client.Value{Body: []byte{}}},
 		{Kind: client.BatchPut, Key: "k", RequestID: id},
 		{Kind: client.BatchDelete, Key: "k", RequestID: id, Context: "ctx"},
 	}
@@ -96,6 +97,7 @@ func TestBatchLineEncoding(t *testing.T) {
 		`{"op":"put","key":"k","value":"grün\n","content_type":"text/plain","content_encoding":"gzip","context":"ctx","request_id":"` + id + `","link":"<l>, <m>","meta":{"color":"red"},"indexes":{"age_int":["1","2"]}}`,
 		`{"op":"put","key":"k","base64":"/wA=","content_type":"application/octet-stream","request_id":"` + id + `"}`,
 		`{"op":"put","key":"k","value":"","content_type":"application/octet-stream","request_id":"` + id + `"}`,
+		`{"op":"put","key":"k","value":"","request_id":"` + id + `"}`,
 		`{"op":"delete","key":"k","context":"ctx","request_id":"` + id + `"}`,
 	} {
 		if lines[i] != want {
@@ -167,7 +169,7 @@ func TestLargeBatchIsSplit(t *testing.T) {
 	n := &batchNode{ids: map[string]int{}}
 	c := serve(t, n.ServeHTTP)
 	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2500), client.BatchOptions{Quorum: client.Quorum{W: "1"}})
-	if err != nil || len(got) != 2500 || fmt.Sprint(n.requests) != "[1000 1000 500]" || n.queries[0] != "timeout=300000&w=1" {
+	if err != nil || len(got) != 2500 || fmt.Sprint(n.requests) != "[1000 1000 500]" || n.queries[0] != "inline_json=false&timeout=300000&w=1" {
 		t.Errorf("%v, %v, %v", err, n.requests, n.queries)
 	}
 	n.requests = nil

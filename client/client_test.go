@@ -60,7 +60,7 @@ func TestPathsKeepEveryByteOfTheNames(t *testing.T) {
 		if _, err := c.Put(t.Context(), tc.key, client.Value{}, client.PutOptions{}); err != nil {
 			t.Errorf("Put(%q): %v", tc.key, err)
 		}
-		if got != tc.want {
+		if got != "/v1"+tc.want {
 			t.Errorf("path of %q: got %s, want %s", tc.key, got, tc.want)
 		}
 	}
@@ -109,7 +109,6 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 		R: "1", PR: "one", W: "2", PW: "quorum", DW: "all", RW: "3", NodeConfirms: "2", NotFoundOK: "false",
 		BasicQuorum: "true", SloppyQuorum: "false", ReadRepair: "before", Timeout: 1500 * time.Millisecond,
 	}
-	const all = "basic_quorum=true&dw=all&node_confirms=2&notfound_ok=false&pr=one&pw=quorum&r=1&read_repair=before&"
 	var got *http.Request
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		got = r
@@ -129,17 +128,19 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 	}
 	ctx := t.Context()
 	_, _ = c.Get(ctx, key, client.GetOptions{Quorum: q, VTag: "v"})
-	check("get", "GET", all+"rw=3&sloppy_quorum=false&timeout=1500&vtag=v&w=2",
+	check("get", "GET", "basic_quorum=true&node_confirms=2&notfound_ok=false&pr=one&r=1&read_repair=before&sloppy_quorum=false&timeout=1500&vtag=v",
 		map[string]string{"Accept": "multipart/mixed, */*;q=0.5", "X-Cartwheel-Request-Id": ""})
 	id := strings.Repeat("0a", 16)
 	_, _ = c.Put(ctx, key, client.Value{ContentType: "a/b", Meta: map[string]string{"x": "y"}, Extra: http.Header{"link": {"<l>"}}},
 		client.PutOptions{Quorum: q, Context: "ctx", ReturnBody: true, RequestID: id})
-	check("put", "PUT", all+"returnbody=true&rw=3&sloppy_quorum=false&timeout=1500&w=2", map[string]string{
+	check("put", "PUT", "dw=all&node_confirms=2&pw=quorum&returnbody=true&sloppy_quorum=false&timeout=1500&w=2", map[string]string{
 		"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id, "Content-Type": "a/b", "X-Riak-Meta-X": "y", "Link": "<l>"})
 	_, _ = c.Delete(ctx, key, client.DeleteOptions{Context: "ctx", RequestID: id, Quorum: client.Quorum{RW: "all"}})
 	check("delete", "DELETE", "rw=all&timeout=300000", map[string]string{"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id})
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{})
-	check("blind put", "PUT", "timeout=300000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
+	check("put of an unset value", "PUT", "timeout=300000", map[string]string{"Content-Type": ""})
+	_, _ = c.Put(ctx, key, client.Value{Body: []byte{}}, client.PutOptions{Quorum: client.Quorum{R: "1"}})
+	check("put without a context", "PUT", "r=1&timeout=300000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
 	if len(got.Header.Get("X-Cartwheel-Request-Id")) != 32 {
 		t.Errorf("a put without an id sent %q", got.Header.Get("X-Cartwheel-Request-Id"))
 	}

@@ -90,7 +90,7 @@ func TestEncodingOfOperations(t *testing.T) {
 			t.Fatalf("Apply(%v): %v", tc.op, err)
 		}
 		got := sent()[0]
-		if got.body != tc.want || got.path != "/types/t/buckets/b/datatypes/k%2F1" || got.header.Get("Content-Type") != "application/json" {
+		if got.body != tc.want || got.path != "/v1/types/t/buckets/b/datatypes/k%2F1" || got.header.Get("Content-Type") != "application/json" {
 			t.Errorf("Apply(%v) sent %+v, want the body %s", tc.op, got, tc.want)
 		}
 	}
@@ -109,7 +109,7 @@ func TestInvalidOperationsAreNotSent(t *testing.T) {
 		client.MapOp{Maps: map[string]client.MapOp{"m": {Sets: map[string]client.SetOp{"s": {Add: []string{bad}}}}}},
 	} {
 		_, err := c.Apply(t.Context(), typedKey, op, client.ApplyOptions{})
-		_, batchErr := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, []client.BatchOp{{Kind: client.BatchUpdate, Key: "k", Update: op}}, client.BatchOptions{})
+		_, batchErr := c.BatchDo(t.Context(), client.Bucket{Type: "t", Name: "b"}, []client.BatchOp{{Kind: client.BatchUpdate, Key: "k", Update: op}}, client.BatchOptions{})
 		if !errors.Is(err, client.ErrBadRequest) || !errors.Is(batchErr, client.ErrBadRequest) {
 			t.Errorf("operation %d: got the errors %v and %v, want ErrBadRequest", i, err, batchErr)
 		}
@@ -129,7 +129,7 @@ func TestInvalidOperationsAreNotSent(t *testing.T) {
 
 func TestIncrementInTheDefaultType(t *testing.T) {
 	c, sent := serveUpdates(t, respondWith(200, "9007199254740993", "X-Cartwheel-Expires", "2031-01-02T03:04:05Z", "X-Cartwheel-Receipt", "replicas=2"))
-	key := client.Key{Bucket: "b", Key: "k"}
+	key := client.Key{Type: "default", Bucket: "b", Key: "k"}
 	v, err := c.Increment(t.Context(), key, -5, client.ApplyOptions{ReturnValue: true, TTL: time.Minute, Quorum: client.Quorum{W: "3"}})
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +138,7 @@ func TestIncrementInTheDefaultType(t *testing.T) {
 		t.Errorf("got %d, %v from %+v", n, err, v)
 	}
 	got := sent()[0]
-	if got.path != "/buckets/b/counters/k" || got.body != "-5" || !strings.Contains(got.query, "returnvalue=true") || !strings.Contains(got.query, "w=3") ||
+	if got.path != "/v1/buckets/b/counters/k" || got.body != "-5" || !strings.Contains(got.query, "returnvalue=true") || !strings.Contains(got.query, "w=3") ||
 		got.header.Get("X-Cartwheel-Expires") != "+60000ms" || got.header.Get("X-Cartwheel-Request-Id") != v.RequestID {
 		t.Errorf("sent %+v", got)
 	}

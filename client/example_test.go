@@ -18,7 +18,7 @@ func exampleCluster() *httptest.Server {
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17")
 		w.Header().Set("X-Riak-Vclock", "b3BhcXVl")
 		switch {
-		case r.URL.Path != "/buckets/carts/keys/alice":
+		case r.URL.Path != "/v1/buckets/carts/keys/alice":
 			w.Header().Del("X-Riak-Vclock")
 			w.WriteHeader(http.StatusNotFound)
 			_, _ = io.WriteString(w, "not found\n")

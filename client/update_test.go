@@ -44,6 +44,7 @@ func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.consistent {
 		w.Header().Set("X-Cartwheel-Receipt", "n=3 consistency=linearizable")
 	} else if r.URL.Query().Get("consistency") == client.ConsistencyLinearizable {
+		w.Header().Set("X-Cartwheel-Error-Code", "invalid_parameter")
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
@@ -124,17 +125,58 @@ func TestUpdatesAreNotLost(t *testing.T) {
 func TestUpdateReturnsWhatItWrote(t *testing.T) {
 	s := &keyNode{deleted: true, version: 3}
 	c := serve(t, s.ServeHTTP)
-	obj, err := c.Update(t.Context(), key, increment, client.UpdateOptions{})
-	if err != nil || string(obj.Values[0].Body) != "1" || obj.Context != "4" || s.context != "3" || s.puts != 1 {
+	obj, err := c.Update(t.Context(), key, increment, client.UpdateOptions{Resolve: "max"})
+	if err != nil || string(obj.Values[0].Body) != "1" || obj.Context != "" || s.context != "3" || s.puts != 1 {
 		t.Errorf("%+v, %v after %d puts", obj, err, s.puts)
 	}
 }
 
-// Update merges siblings before it calls change. Without a Merge function, it writes nothing.
+func TestUpdateReturnsNothingOfTheReplacedValue(t *testing.T) {
+	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		respondWith(200, "old", "X-Cartwheel-Context", "c", "Etag", `"old"`, "Last-Modified", "Wed, 22 Nov 2023 09:30:00 GMT",
+			"X-Cartwheel-Expires", "2100-01-01T00:00:00Z")(w, r)
+	})
+
+	for ttl, wantYear := range map[time.Duration]int{0: 2100, time.Hour: 1, client.Never: 1} {
+		obj, err := c.Update(t.Context(), key, func(v client.Value, _ bool) (client.Value, error) {
+			v.TTL = ttl
+			return v, nil
+		}, client.UpdateOptions{Resolve: "max"})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if v := obj.Values[0]; v.VTag != "" || !v.LastModified.IsZero() || v.Expires.Year() != wantYear {
+			t.Errorf("with the TTL %v, Update has returned %+v", ttl, v)
+		}
+	}
+}
+
+func TestUpdateRefusesToLoseAChange(t *testing.T) {
+	s := &keyNode{version: 1, values: []string{"5"}}
+	c := serve(t, s.ServeHTTP)
+	change := func(v client.Value, _ bool) (client.Value, error) {
+		t.Error("the change function was called")
+		return v, nil
+	}
+
+	for _, rule := range []string{"", "default", "lww", client.ResolveSiblings} {
+		_, err := c.Update(t.Context(), key, change, client.UpdateOptions{Resolve: rule})
+		if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), "UpdateOptions.Merge") {
+			t.Errorf("with the rule %q: %v", rule, err)
+		}
+	}
+}
+
+// Update merges siblings before it calls change. If the node's rule cannot merge them, it writes nothing.
 func TestUpdateMergesSiblings(t *testing.T) {
 	s := &keyNode{version: 2, values: []string{"3", "4"}}
 	c := serve(t, s.ServeHTTP)
-	_, err := c.Update(t.Context(), key, increment, client.UpdateOptions{})
+	_, err := c.Update(t.Context(), key, increment, client.UpdateOptions{Resolve: "union"})
 	if e, ok := errors.AsType[*client.SiblingsError](err); !ok || e.Object.Context != "2" || s.puts != 0 || !strings.Contains(err.Error(), "siblings") {
 		t.Errorf("without a merge: %v", err)
 	}
@@ -182,7 +224,7 @@ func TestUpdateWithConcurrentWriter(t *testing.T) {
 		{"once", client.UpdateOptions{}, 1, "11", nil, 2},
 		{"twice", client.UpdateOptions{Attempts: 3}, 2, "11", nil, 3},
 		{"always", client.UpdateOptions{Attempts: 3}, 100, "10", client.ErrPrecondition, 3},
-		{"ordinary", client.UpdateOptions{}, 1, "10 6", nil, 1},
+		{"ordinary", client.UpdateOptions{Resolve: "max"}, 1, "10 6", nil, 1},
 		{"negative", client.UpdateOptions{Attempts: -1}, 0, "5", client.ErrBadRequest, 0},
 	} {
 		s := &keyNode{version: 1, values: []string{"5"}, consistent: tc.name != "ordinary"}
@@ -201,7 +243,7 @@ func TestUpdateWithConcurrentWriter(t *testing.T) {
 }
 
 func TestUpdateStopsOnError(t *testing.T) {
-	s := &keyNode{version: 1, values: []string{"5"}}
+	s := &keyNode{version: 1, values: []string{"5"}, consistent: true}
 	c := serve(t, s.ServeHTTP)
 	enough := errors.New("enough")
 	_, err := c.Update(t.Context(), key, func(client.Value, bool) (client.Value, error) { return client.Value{}, enough }, client.UpdateOptions{})

@@ -11,7 +11,7 @@ import (
 	"cartwheel/node"
 )
 
-// Update and Delete read the key first. The node must not report their write quorums as a mistake in that read.
+// Update and Delete involve a read. The node must not report their write quorums as a mistake in that read.
 func TestWriteQuorumsOfTheGoClientCauseNoWarning(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
@@ -34,7 +34,7 @@ func TestWriteQuorumsOfTheGoClientCauseNoWarning(t *testing.T) {
 		}
 
 		for _, deleteQuorum := range []client.Quorum{allOwners, {RW: "all"}} {
-			_, err = c.Update(t.Context(), key, change, client.UpdateOptions{Quorum: allOwners})
+			_, err = c.Update(t.Context(), key, change, client.UpdateOptions{Quorum: allOwners, Resolve: "max"})
 			nodetest.Must(t, err)
 
 			_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: deleteQuorum})
@@ -77,7 +77,7 @@ func TestEventualReadBeforeAWriteWithAQuorumUsesOtherZones(t *testing.T) {
 
 		for i, key := range keys {
 			if i%2 == 0 {
-				_, err = c.Update(t.Context(), key, change, client.UpdateOptions{Quorum: anyZone})
+				_, err = c.Update(t.Context(), key, change, client.UpdateOptions{Quorum: anyZone, Resolve: "max"})
 			} else {
 				_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: anyZone})
 			}

@@ -51,14 +51,13 @@ func TestErrorsSuggestR1WhereItHelps(t *testing.T) {
 	})
 }
 
-// If the one remaining owner cannot confirm that a key is missing, Update still writes the key, but
-// only in buckets where an unseen value would survive as a sibling.
+// With two owners down, Update needs R=1 for a new key. It accepts that only in buckets where an unseen value survives as a sibling.
 func TestUpdateWithTwoOwnersDown(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartWithTwoOwnersDown(func(nodes []*nodetest.Node) {
 			for bucket, props := range map[string]string{
 				"single": `{"allow_mult":false}`, "last": `{"last_write_wins":true}`, "resolved": `{"resolve":"lww"}`,
-				"careful": `{"r":"all"}`, "required": `{"require_context":true}`,
+				"required": `{"require_context":true}`,
 			} {
 				nodes[0].SetProps(http.StatusNoContent, bucket, props)
 			}
@@ -71,27 +70,26 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 		update := func(bucket, key string, q client.Quorum) error {
 			_, err := c.Update(t.Context(), client.Key{Bucket: bucket, Key: key}, func(v client.Value, _ bool) (client.Value, error) {
 				return client.Value{ContentType: "text/plain", Body: append(v.Body, 'x')}, nil
-			}, client.UpdateOptions{Quorum: q})
+			}, client.UpdateOptions{Quorum: q, Merge: func(siblings []client.Value) (client.Value, error) { return siblings[0], nil }})
 			return err
 		}
-		for _, bucket := range []string{"b", "b", "required", "required"} {
-			nodetest.Must(t, update(bucket, "k", client.Quorum{}))
+		one := client.Quorum{R: "1"}
+		for _, bucket := range []string{"b", "b", "required", "required", "resolved"} {
+			nodetest.Must(t, update(bucket, "k", one))
 		}
 		nodes[4].Get("k", "xx")
-		for _, refused := range []struct {
-			bucket string
-			quorum client.Quorum
-		}{
-			{bucket: "single"}, {bucket: "last"}, {bucket: "resolved"}, {bucket: "careful"},
-			{"b", client.Quorum{R: "quorum"}},
-		} {
-			err := update(refused.bucket, "new", refused.quorum)
-			if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {
-				t.Errorf("%+v: %v", refused, err)
+
+		for _, bucket := range []string{"single", "last"} {
+			if err := update(bucket, "new", one); !errors.Is(err, client.ErrBadRequest) {
+				t.Errorf("in the bucket %s: %v", bucket, err)
 			}
 		}
+		err = update("b", "new", client.Quorum{})
+		if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {
+			t.Errorf("with the default quorum: %v", err)
+		}
 
-		nodetest.Must(t, update("b", "unseen", client.Quorum{}))
+		nodetest.Must(t, update("b", "unseen", one))
 		env.Restart(nodes, 1)
 		env.Restart(nodes, 2)
 		env.Await("the owners to return", func() bool { return nodetest.AllConnected(nodes) })

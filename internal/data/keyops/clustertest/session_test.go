@@ -39,7 +39,7 @@ func TestSessionAcrossNetworkPartition(t *testing.T) {
 		session, latest, served, refused := roamingSession{t: t}, 0, 0, 0
 		write := func(ctx context.Context, s *client.Session) {
 			latest++
-			_, err := s.Put(ctx, key, client.Value{Body: []byte(strconv.Itoa(latest))}, client.PutOptions{Quorum: one})
+			_, err := s.Put(ctx, key, client.Value{Body: []byte(strconv.Itoa(latest))}, client.PutOptions{Quorum: one, AddSibling: true})
 			nodetest.Must(t, err)
 		}
 		read := func(ctx context.Context, s *client.Session) {
@@ -49,7 +49,7 @@ func TestSessionAcrossNetworkPartition(t *testing.T) {
 				return
 			}
 			nodetest.Must(t, err)
-			if served++; len(got.Values) != latest { // The writes are blind, so each one remains as a sibling.
+			if served++; len(got.Values) != latest { // Each write remains as a sibling.
 				t.Fatalf("a read returned %d of the session's %d writes", len(got.Values), latest)
 			}
 		}
@@ -140,7 +140,12 @@ func checkSessionRoutes(t *testing.T, env *nodetest.Env, nodes []*nodetest.Node)
 		want error
 	}{{writer, client.BatchPut, nil}, {writer, client.BatchGet, nil}, {stale, client.BatchGet, client.ErrSession}} {
 		session.at(step.at, func(ctx context.Context, s *client.Session) {
-			results, err := s.BatchDo(ctx, bucket, []client.BatchOp{{Kind: step.kind, Key: "batch"}}, opts)
+			op := client.BatchOp{Kind: step.kind, Key: "batch"}
+			if step.kind == client.BatchPut {
+				op.Value.Body = []byte("v")
+			}
+
+			results, err := s.BatchDo(ctx, bucket, []client.BatchOp{op}, opts)
 			nodetest.Must(t, err)
 			if !errors.Is(results[0].Err, step.want) {
 				t.Errorf("%s in a batch: got %v, want %v", step.kind, results[0].Err, step.want)
