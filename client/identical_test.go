@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -26,13 +27,18 @@ func TestUpdateWithIdenticalSiblings(t *testing.T) {
 		{"55", nil, "5"},
 		{"557", nil, ""},
 	} {
+		opts := client.UpdateOptions{Merge: tc.merge}
+		if tc.merge == nil {
+			opts.Resolve = "union" // The fake node cannot merge by this rule.
+		}
+
 		var parts []string
 		for _, body := range tc.siblings {
 			parts = append(parts, "Content-Type: text/plain\r\n\r\n"+string(body))
 		}
 		c := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Has("resolve") {
-				t.Errorf("%s overrides the bucket's rule", r.URL)
+			if r.Method == http.MethodGet && r.URL.Query().Get("resolve") != cmp.Or(opts.Resolve, client.ResolveSiblings) {
+				t.Errorf("%s leaves the siblings to the bucket's rule", r.URL)
 			}
 			w.Header().Set("Content-Type", "multipart/mixed; boundary=x")
 			w.Header().Set("X-Riak-Vclock", "all")
@@ -44,10 +50,10 @@ func TestUpdateWithIdenticalSiblings(t *testing.T) {
 		_, err := c.Update(t.Context(), people.Key("k"), func(v client.Value, _ bool) (client.Value, error) {
 			got = string(v.Body)
 			return v, nil
-		}, client.UpdateOptions{Merge: tc.merge})
+		}, opts)
 
 		if conflict, ok := errors.AsType[*client.SiblingsError](err); ok && tc.want == "" {
-			if len(conflict.Object.Values) != len(parts) {
+			if len(conflict.Object.Values) != 2 {
 				t.Errorf("%s: the error has %d siblings", tc.siblings, len(conflict.Object.Values))
 			}
 		} else if err != nil || got != tc.want {

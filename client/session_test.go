@@ -66,7 +66,7 @@ func TestSessionTokens(t *testing.T) {
 			}
 		}
 		wantSent("the first write", "new", put(s.Client, key))
-		_, err := s.Increment(t.Context(), key, 1, client.ApplyOptions{})
+		_, err := s.Increment(t.Context(), client.Key{Type: "default", Bucket: "b", Key: "k"}, 1, client.ApplyOptions{})
 		wantSent("an increment of the same key", "t1", err)
 		wantSent("another key", "new", put(s.Client, client.Key{Bucket: "b", Key: "keys"}))
 		wantSent("the plain client", "", put(c, key))

@@ -72,6 +72,9 @@ func runLoad(t *testing.T, cfg client.Config, receipt string, delay delayFunc, c
 	return &result
 }
 
+// withContext makes a put safe for a speculative retry.
+var withContext = client.PutOptions{Context: "c"}
+
 func putWith(opts client.PutOptions) func(context.Context, *client.Client) error {
 	return func(ctx context.Context, c *client.Client) error {
 		_, err := c.Put(ctx, key, client.Value{}, opts)
@@ -99,7 +102,7 @@ func TestSpeculationHidesOneFailingNode(t *testing.T) {
 		delay      delayFunc
 		maxDelayed int64
 	}{"frozen": {hangs(""), 1}, "stuttering": {stutters, 1}, "slow disk": {hangs("/ping"), 8}} {
-		r := runLoad(t, client.Config{}, "n=3", tc.delay, putWith(client.PutOptions{}))
+		r := runLoad(t, client.Config{}, "n=3", tc.delay, putWith(withContext))
 		if delayed := r.delayed.Load(); r.stalled.Load() != 0 || delayed > tc.maxDelayed || r.retries.Load() != delayed {
 			t.Errorf("%s: %d calls stalled, %d were delayed, and %d had numbered retries", name, r.stalled.Load(), delayed, r.retries.Load())
 		}
@@ -112,12 +115,13 @@ func TestUnsafeWritesOnlyAvoidASlowNode(t *testing.T) {
 		opts    client.PutOptions
 		retries int
 	}{
-		"last write wins": {receipt: "n=3 lossy=true"},
-		"linearizable":    {receipt: "n=3 consistency=linearizable"},
-		"zones":           {receipt: "n=3 zones=east:2"},
-		"no receipt":      {},
-		"conditional":     {receipt: "n=3", opts: client.PutOptions{Conditions: client.Conditions{IfMatch: "x"}}},
-		"no retries":      {receipt: "n=3", retries: -1},
+		"no context":      {receipt: "n=3"},
+		"last write wins": {receipt: "n=3 lossy=true", opts: withContext},
+		"linearizable":    {receipt: "n=3 consistency=linearizable", opts: withContext},
+		"zones":           {receipt: "n=3 zones=east:2", opts: withContext},
+		"no receipt":      {opts: withContext},
+		"conditional":     {receipt: "n=3", opts: client.PutOptions{Context: "c", Conditions: client.Conditions{IfMatch: "x"}}},
+		"no retries":      {receipt: "n=3", opts: withContext, retries: -1},
 	} {
 		r := runLoad(t, client.Config{Retries: tc.retries}, tc.receipt, stutters, putWith(tc.opts))
 		if r.retries.Load() != 0 || r.stalled.Load() != 1 {
@@ -135,7 +139,7 @@ func TestUnsafeWriteLeavesAFrozenNodeAfterTwoSeconds(t *testing.T) {
 	}
 	r := runLoad(t, client.Config{}, "n=3 lossy=true", frozen, func(ctx context.Context, c *client.Client) error {
 		start := time.Now()
-		err := putWith(client.PutOptions{})(ctx, c)
+		err := putWith(withContext)(ctx, c)
 		if wait := time.Since(start).Round(100 * time.Millisecond); wait != 0 && wait != 2*time.Second {
 			t.Errorf("a write has failed over after %v", wait)
 		}
@@ -159,7 +163,7 @@ func TestSpeculationKeepsItsBudget(t *testing.T) {
 			return 0
 		},
 	} {
-		r := runLoad(t, client.Config{}, "n=3", delay, putWith(client.PutOptions{}))
+		r := runLoad(t, client.Config{}, "n=3", delay, putWith(withContext))
 		// The client starts with a budget for 20 retries and 20 probes.
 		if extra := r.requests.Load() - loadCalls; extra > loadCalls/50+40 {
 			t.Errorf("%s: %d calls caused %d extra requests", name, loadCalls, extra)
@@ -214,7 +218,7 @@ func TestFailoverFromRestartingNodesDoesNotSleep(t *testing.T) {
 	}
 	withCluster(t, client.Config{}, all, func(t *testing.T, c *client.Client, _ *requestLog) {
 		start := time.Now()
-		if err := putWith(client.PutOptions{})(t.Context(), c); err != nil || time.Since(start) != 0 {
+		if err := putWith(withContext)(t.Context(), c); err != nil || time.Since(start) != 0 {
 			t.Errorf("the put took %v, with the error %v", time.Since(start), err)
 		}
 	})
@@ -238,7 +242,7 @@ func TestRefusedRetriesLeaveAnAbandonedWriteUnknown(t *testing.T) {
 		}
 	}
 	withCluster(t, client.Config{Retries: 1}, nodes{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
-		put := putWith(client.PutOptions{})
+		put := putWith(withContext)
 		for range 16 {
 			if err := put(t.Context(), c); err != nil {
 				t.Fatal(err)

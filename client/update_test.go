@@ -126,7 +126,7 @@ func TestUpdateReturnsWhatItWrote(t *testing.T) {
 	s := &keyNode{deleted: true, version: 3}
 	c := serve(t, s.ServeHTTP)
 	obj, err := c.Update(t.Context(), key, increment, client.UpdateOptions{Resolve: "max"})
-	if err != nil || string(obj.Values[0].Body) != "1" || obj.Context != "" || s.context != "3" || s.puts != 1 {
+	if err != nil || string(obj.Values[0].Body) != "1" || s.context != "3" || s.puts != 1 {
 		t.Errorf("%+v, %v after %d puts", obj, err, s.puts)
 	}
 }

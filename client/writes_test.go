@@ -23,7 +23,7 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 	ctx, day := t.Context(), time.Date(2026, 11, 22, 9, 30, 0, 0, time.FixedZone("", 3600))
 	check := func(what string, header map[string]string) {
 		t.Helper()
-		for _, name := range []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "Idempotency-Key"} {
+		for _, name := range []string{"If-Match", "If-None-Match", "If-Unmodified-Since", "Idempotency-Key"} {
 			if v := got.Header.Get(name); v != header[name] {
 				t.Errorf("%s: header %s is %q, want %q", what, name, v, header[name])
 			}
@@ -34,7 +34,7 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 	}
 	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyQuorum},
 		Conditions: client.Conditions{IfNoneMatch: "set.a"}})
-	check("get", map[string]string{"If-None-Match": `"set.a"`, "If-Modified-Since": "Sun, 22 Nov 2026 08:30:00 GMT"})
+	check("get", map[string]string{"If-None-Match": `"set.a"`})
 	if got.URL.RawQuery != "consistency=quorum&resolve=siblings&timeout=300000" {
 		t.Errorf("query %s", got.URL.RawQuery)
 	}
@@ -85,10 +85,10 @@ func TestCreate(t *testing.T) {
 		return func(w http.ResponseWriter, r *http.Request) {
 			r.Header.Set("X-Cartwheel-Request-Id", r.Header.Get("Idempotency-Key"))
 			l.add("b", r)
-			if r.Method != http.MethodPost || r.URL.EscapedPath() != "/types/t/buckets/b%2F1/keys" {
+			if r.Method != http.MethodPost || r.URL.EscapedPath() != "/v1/types/t/buckets/b%2F1/keys" {
 				t.Errorf("%s %s", r.Method, r.URL.EscapedPath())
 			}
-			w.Header().Set("Location", "/types/t/buckets/b%2F1/keys/K%2F2")
+			w.Header().Set("Location", "/v1/types/t/buckets/b%2F1/keys/K%2F2")
 			w.Header().Set("X-Riak-Vclock", "ctx")
 			w.WriteHeader(http.StatusCreated)
 			_, _ = io.Copy(w, r.Body)

@@ -98,9 +98,14 @@ func (c *awareClient) takeWritten() map[string]string {
 // putAll writes 80 keys, and returns the time that the writes took.
 func (c *awareClient) putAll(bucket client.Bucket) time.Duration {
 	c.env.T.Helper()
+	return c.putAllWith(bucket, client.PutOptions{})
+}
+
+func (c *awareClient) putAllWith(bucket client.Bucket, opts client.PutOptions) time.Duration {
+	c.env.T.Helper()
 	start := time.Now()
 	for _, key := range nodetest.NumberedKeys("k", 80) {
-		_, err := c.Put(c.env.T.Context(), bucket.Key(key), client.Value{Body: []byte("v")}, client.PutOptions{})
+		_, err := c.Put(c.env.T.Context(), bucket.Key(key), client.Value{Body: []byte("v")}, opts)
 		nodetest.Must(c.env.T, err)
 	}
 	return time.Since(start)
@@ -190,7 +195,7 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*nodetest.No
 	linearizable := client.Bucket{Type: "consistent", Name: "b"}
 	c.learn(linearizable)
 	for _, name := range nodetest.NumberedKeys("k", 10) {
-		counter, register := client.Key{Bucket: "counted", Key: name}, linearizable.Key(name)
+		counter, register := client.Key{Type: "default", Bucket: "counted", Key: name}, linearizable.Key(name)
 		for key, write := range map[client.Key]func() error{
 			counter:  func() error { _, err := c.Increment(t.Context(), counter, 1, client.ApplyOptions{}); return err },
 			register: func() error { _, err := c.Put(t.Context(), register, emptyValue, client.PutOptions{}); return err },
@@ -281,12 +286,12 @@ func checkOlderNodes(t *testing.T, env *nodetest.Env) {
 	}
 }
 
-// n5 first loses its responses, and then stops and returns. No write waits for it, and each write is stored once.
+// n5 first loses its responses, and then stops and returns. No write that is safe to repeat early waits for it, and each write is stored once.
 func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	env, bucket := c.env, client.Bucket{Name: "dead"}
 	c.learn(bucket)
 	env.Net.Cut("10.0.0.5", "10.0.9.1")
-	if took := c.putAll(bucket); took > time.Second {
+	if took := c.putAllWith(bucket, client.PutOptions{AddSibling: true}); took > time.Second {
 		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want no wait for a timeout", took)
 	}
 	for _, key := range nodetest.NumberedKeys("k", 80) {

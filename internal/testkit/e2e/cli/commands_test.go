@@ -160,12 +160,12 @@ func (c commandRunner) checkLists(t *testing.T) {
 // the command must pass on the node's message.
 func (c commandRunner) checkErrors(t *testing.T) {
 	t.Helper()
-	const unknown = "the node rejected the request: Unknown bucket type: nope"
 	for _, args := range []string{
 		"get b k", "get b k --context-only", "get b k --vtag x", "put b k v", "delete b k", "keys b", "buckets", "count b",
 	} {
-		c.expect(t, append(strings.Fields(args), "--type", "nope"), 3, "", unknown)
+		c.expect(t, append(strings.Fields(args), "--type", "nope"), 3, "", "the node rejected the request: Unknown bucket type: ", "nope")
 	}
+	c.expect(t, strings.Fields("put b k v --type nope"), 3, "", `"cartwheel type create"`)
 	for _, args := range []string{"get wide grün --r 4", "get wide grün --context-only --r 4", "put wide grün v --w 4"} {
 		c.expect(t, strings.Fields(args), 1, "", "the node rejected the request: The quorum ")
 	}
@@ -190,7 +190,7 @@ func (c commandRunner) checkWithNodeDown(t *testing.T) {
 	}
 	c.expect(t, []string{"type", "list"}, 0, "baskets\ncounters\ndefault\nhlls\nlikes\nlocks\nmaps\nsets\nsolo\nvotes\n")
 	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "1m")
-	if code != 5 || out != "" || !strings.Contains(errs, "PR-value unsatisfied: 2/3") {
+	if code != 5 || out != "" || !strings.Contains(errs, "the quorum PR=3 was not reached, because only 2 ") {
 		t.Errorf("a read with an unsatisfiable quorum: exit code %d, output %q, errors %q", code, out, errs)
 	}
 }

@@ -155,7 +155,8 @@ func checkLinearizableClient(t *testing.T, address string) {
 		t.Fatalf("after %d updates: %+v, %v", updates, obj, err)
 	}
 	results, err := c.BatchDo(t.Context(), bucket, []client.BatchOp{
-		{Kind: client.BatchPut, Key: "k", IfAbsent: true}, {Kind: client.BatchDelete, Key: "k", IfVersion: &obj.Version},
+		{Kind: client.BatchPut, Key: "k", Value: client.Value{Body: []byte("v")}, IfAbsent: true},
+		{Kind: client.BatchDelete, Key: "k", IfVersion: &obj.Version},
 	}, client.BatchOptions{})
 	if err != nil {
 		t.Fatal(err)

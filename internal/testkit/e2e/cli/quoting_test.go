@@ -42,7 +42,7 @@ func startTextStore(t *testing.T) textStore {
 func (s textStore) put(t *testing.T, key client.Key, body string) {
 	t.Helper()
 	value := client.Value{ContentType: "text/plain", Body: []byte(body)}
-	_, err := s.client.Put(t.Context(), key, value, client.PutOptions{})
+	_, err := s.client.Put(t.Context(), key, value, client.PutOptions{AddSibling: true})
 	failOnError(t, err)
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/testkit/e2e"
 )
 
@@ -87,8 +89,9 @@ func TestDataDirectoryUnusable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	formatField := func(format int) string { return fmt.Sprintf(`"format":%d`, format) }
 	for _, c := range []struct{ name, identity, words string }{
-		{"newer format", strings.Replace(string(good), `"format":1`, `"format":3`, 1), "newer"},
+		{"newer format", strings.Replace(string(good), formatField(datadir.Format), formatField(datadir.Format+1), 1), "newer"},
 		{"much newer format", `{"format":2000000000,"layout":{"of":"the future"}}`, "newer"},
 		{"corrupt identity", "{", "corrupt"},
 		{"empty identity", "", "corrupt"},

@@ -87,7 +87,8 @@ func (l *strictLoad) update(t *testing.T, c *client.Client, i int, deletes bool)
 		_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: strictQuorum, Context: seen})
 	default:
 		k.value = fmt.Sprint("v", l.puts)
-		_, err = c.Put(t.Context(), key, client.Value{Body: []byte(k.value)}, client.PutOptions{Quorum: strictQuorum, Context: seen})
+		opts := client.PutOptions{Quorum: strictQuorum, Context: seen, AddSibling: true} // A replacement could hide a resurrected value.
+		_, err = c.Put(t.Context(), key, client.Value{Body: []byte(k.value)}, opts)
 	}
 	if err != nil {
 		k.generation, k.value = k.generation+1, ""
