@@ -238,7 +238,7 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Version: parseVersion(a.Version), Receipt: parseReceipt(a.Receipt)}
 	obj.Receipt.Version, obj.RefreshAt = obj.Version, a.RefreshAt
 	switch {
-	case len(a.Siblings) > 0:
+	case a.Status == http.StatusMultipleChoices || len(a.Siblings) > 0:
 		obj.Siblings = true
 		for i := range a.Siblings {
 			obj.Values = append(obj.Values, a.Siblings[i].toValue())

@@ -28,16 +28,16 @@ func goOptions(current *client.Object) map[string]any {
 
 		"HTTPClient": &http.Client{Transport: &http.Transport{}}, "Timeout": e2e.ShortTimeout, "Retries": -1,
 		"Cooldown": time.Second, "GiveUpSilent": true, "HedgeAfter": time.Nanosecond, "RingAware": true,
-		"OnWarning": ignore, "OnLocalScan": ignore, "Warned": ignore,
+		"AllowInsecureToken": true, "OnWarning": ignore, "OnLocalScan": ignore, "Warned": ignore,
 
 		"Consistency": "quorum", "R": "all", "PR": "all", "W": "all", "PW": "all", "DW": "all", "RW": "all",
 		"NodeConfirms": "1", "NotFoundOK": "false", "BasicQuorum": "true", "SloppyQuorum": "false", "ReadRepair": "before",
 
-		"IfVersion": max(current.Version, 1), "IfAbsent": true, "IfMatch": "*", "IfNoneMatch": "999999",
-		"IfModifiedSince": time.Unix(1, 0), "IfUnmodifiedSince": time.Now().Add(time.Hour),
+		"IfVersion": new(max(current.Version, 1)), "IfAbsent": true, "IfMatch": "*", "IfNoneMatch": "999999",
+		"IfUnmodifiedSince": time.Now().Add(time.Hour),
 
-		"VTag": current.ETag, "Resolve": client.ResolveSiblings, "KeepIdentical": true,
-		"Context": current.Context, "Replace": true, "ReturnBody": true,
+		"VTag": current.ETag, "Resolve": client.ResolveSiblings,
+		"Context": current.Context, "AddSibling": true, "ReturnBody": true,
 		"RequestID": client.NewRequestID(), "IdempotencyKey": client.NewRequestID(), "FirstAttempt": true,
 	}
 }
@@ -48,20 +48,23 @@ var optionTypes = map[string]any{
 }
 
 // goRefusals lists the only errors that are allowed. A row applies to a case that has all of its
-// words, which are options, an operation or a bucket type. A word may have alternatives.
+// words, which are options, an operation or a bucket type. A word may have alternatives, and "!" excludes all of them.
 var goRefusals = []struct{ when, reason string }{
 	{"HTTPClient TLS", "cannot be combined"},
 	{"RequestID IdempotencyKey", "but not both"},
 	{"IfVersion IfAbsent", "cannot be combined"},
 	{"IfVersion|IfAbsent IfMatch|IfNoneMatch", "cannot be combined"},
 	{"IfVersion|IfAbsent default", "requires a consistent bucket type"},
-	{"IfMatch|IfNoneMatch|IfModifiedSince|IfUnmodifiedSince default put|delete", "requires a consistent bucket type"},
-	{"IfModifiedSince Replace", "not a condition for writes"},
+	{"IfMatch|IfNoneMatch|IfUnmodifiedSince default put|delete", "requires a consistent bucket type"},
 	{"IfAbsent get|delete", "not found"},
 	{"IfUnmodifiedSince consistent put|delete", "a date does not identify a version"},
-	{"Replace ReturnBody", "cannot be combined"},
-	{"Replace RW", "is not a parameter of a write"},
-	{"Replace consistent Consistency|R|PR|W|PW|DW|NodeConfirms|NotFoundOK|BasicQuorum|SloppyQuorum|ReadRepair", "have no effect"},
+	{"consistent get R|PR|NodeConfirms|NotFoundOK|BasicQuorum|SloppyQuorum|ReadRepair|Resolve|VTag", "no effect"},
+	{"consistent get Consistency !IfVersion|IfAbsent", "no effect"},
+	{"consistent put W|PW|DW|NodeConfirms|SloppyQuorum !AddSibling", "no effect"},
+	{"consistent put R|PR|NotFoundOK|BasicQuorum|ReadRepair !AddSibling|Context", "no effect"},
+	{"consistent put Resolve ReturnBody", "no effect"},
+	{"consistent put|delete Consistency !AddSibling|IfVersion|IfAbsent|IfMatch|IfNoneMatch|IfUnmodifiedSince", "no effect"},
+	{"consistent delete R|PR|W|PW|DW|RW|NodeConfirms|NotFoundOK|BasicQuorum|SloppyQuorum|ReadRepair", "no effect"},
 }
 
 func TestGoOptionTableIsComplete(t *testing.T) {
@@ -223,7 +226,11 @@ func (p optionPair) openClient(t *testing.T, cfg client.Config) (*client.Client,
 // run returns the error of one operation, and checks its effect. A refusal must change nothing.
 func (p optionPair) run(t *testing.T, c, witness *client.Client, operation string, key client.Key) (err error) {
 	ctx := t.Context()
-	allOwners := client.Quorum{PR: "all", PW: "all"}
+	var allOwners client.Quorum
+	if key.Type != "consistent" {
+		allOwners = client.Quorum{PR: "all", PW: "all"}
+	}
+
 	current := &client.Object{}
 	if !p.has("IfAbsent") {
 		current, err = witness.Put(ctx, key, textValue("old"), client.PutOptions{Quorum: allOwners, ReturnBody: true})
@@ -237,7 +244,7 @@ func (p optionPair) run(t *testing.T, c, witness *client.Client, operation strin
 		got, err = c.Get(ctx, key, withOptions(client.GetOptions{}, p, current))
 	case "put":
 		_, err = c.Put(ctx, key, textValue("new"), withOptions(client.PutOptions{}, p, current))
-		replaces := p.has("Context") || p.has("Replace") || key.Type == "consistent"
+		replaces := p.has("Context") || !p.has("AddSibling") || key.Type == "consistent"
 		if replaces {
 			want = ""
 		}
@@ -279,7 +286,10 @@ func joinBodies(object *client.Object) string {
 // judge requires one of the reasons that goRefusals has for the case, or else success.
 func (p optionPair) judge(t *testing.T, err error, circumstances ...string) {
 	facts := slices.Concat(p, circumstances)
-	isFalse := func(word string) bool { return !slices.ContainsFunc(strings.Split(word, "|"), facts.has) }
+	isFalse := func(word string) bool {
+		alternatives, isExcluded := strings.CutPrefix(word, "!")
+		return slices.ContainsFunc(strings.Split(alternatives, "|"), facts.has) == isExcluded
+	}
 
 	var reasons []string
 	for _, refusal := range goRefusals {
