@@ -43,7 +43,7 @@ func TestMirrorReadsAKeyAgainWhenASiblingExpires(t *testing.T) {
 		switch {
 		case r.FormValue("since") == "all":
 			body = `{"key":"k","status":200,"value":"sale","refresh_at":"` + past + `"}` + body
-		case r.URL.Path != "/buckets/b/keys/k":
+		case r.URL.Path != "/v1/buckets/b/keys/k":
 		case reads.Add(1) == 1: // This node's clock is behind.
 			w.Header().Set("X-Cartwheel-Refresh-At", past)
 			body = "sale"

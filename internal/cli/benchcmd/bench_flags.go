@@ -38,7 +38,7 @@ func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
 	}
-	if path == "" || path == stdoutPath || isDirectory(path) {
+	if path == stdoutPath || isDirectory(path) {
 		return fmt.Errorf("--%s %q: specify a file name", flag, path)
 	}
 	if dir := filepath.Dir(path); !isDirectory(dir) {
@@ -53,9 +53,6 @@ func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 func checkOutputDirectory(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
-	}
-	if path == "" {
-		return fmt.Errorf("--%s %q: specify a directory", flag, path)
 	}
 	for at := filepath.Clean(path); ; at = filepath.Dir(at) {
 		if _, err := os.Lstat(at); err == nil || at == filepath.Dir(at) {

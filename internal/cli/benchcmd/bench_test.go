@@ -49,7 +49,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "set --for to 1.5s or more"},
 		{"--json " + missing, "the directory " + filepath.Dir(missing) + " does not exist; create it first"},
 		{"--report -", `--report "-": specify a file name`},
-		{"--json=", `--json "": specify a file name`},
+		{"--json=", "--json is empty"},
 		{"--json " + dir, `": specify a file name`},
 		{"--report " + dir, `": specify a file name`},
 		{"--csv out.csv --workload indexes", "--workload indexes cannot be combined with --csv"},
@@ -83,7 +83,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--local 3 --target h:1", "--target cannot be combined with --local"},
 		{"--local 3 --keep", "--keep cannot be combined with --local"},
 		{"--local 1 --during kill", "--during needs at least two nodes"},
-		{"--png=", `--png "": specify a directory`},
+		{"--png=", "--png is empty"},
 	} {
 		r := clitest.Run(t, "", append([]string{"bench"}, strings.Fields(tc.args)...)...)
 		r.Expect(t, tc.args, exit.Usage, "", "cartwheel: ", tc.words)

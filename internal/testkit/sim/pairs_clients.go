@@ -208,7 +208,11 @@ func (p *pairs) read(api *client.Client, key client.Key, r string) (got shown, e
 		got, err = p.decodeDocument(api.Get(p.t.Context(), key, client.GetOptions{Quorum: q}))
 	}
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-		return shown{context: missing.Context, receipt: missing.Receipt}, nil
+		got = shown{receipt: missing.Receipt}
+		if missing.Deleted { // Any other context covers nothing, so it must not excuse a missing element.
+			got.context = missing.Context
+		}
+		return got, nil
 	}
 	return got, err
 }

@@ -20,7 +20,7 @@ func TestIdenticalSiblings(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Hour, 0} {
 		value := textValue("twin value")
 		value.TTL = ttl
-		_, err := c.admin.Put(t.Context(), source.Key("k"), value, client.PutOptions{Quorum: all})
+		_, err := c.admin.Put(t.Context(), source.Key("k"), value, client.PutOptions{Quorum: all, AddSibling: true})
 		must(t, err)
 	}
 	run := func(line string, wantCode int) (stdout, stderr string) {
@@ -38,7 +38,7 @@ func TestIdenticalSiblings(t *testing.T) {
 		must(t, results[0].Err)
 		var written *client.Object
 		for range 2 {
-			opts := client.PutOptions{Quorum: all, ReturnBody: true, Resolve: resolve}
+			opts := client.PutOptions{Quorum: all, AddSibling: true, ReturnBody: true, Resolve: resolve}
 			written, err = c.admin.Put(t.Context(), client.Key{Bucket: "written", Key: "k" + resolve}, textValue("v"), opts)
 			must(t, err)
 		}
