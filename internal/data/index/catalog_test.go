@@ -56,11 +56,15 @@ func (t *catalogTest) update() (old *catalog) {
 func TestUpdatedCatalogEqualsANewOne(t *testing.T) {
 	ct, random := newCatalogTest(t), rand.New(rand.NewPCG(1, 2))
 	buckets := []string{"", "a", "b", "c"}
-	declarations := []string{`null`, `{"f_bin":"/f","g_bin":null}`, `{"f_bin":"/f"}`, `{"f_bin":"/other"}`, `{"f_bin":"/f","g_bin":"/g"}`}
+	declarations := []string{`{"f_bin":"/f","g_bin":null}`, `null`, `{"f_bin":"/f"}`, `{"f_bin":"/other"}`, `{"f_bin":"/f","g_bin":"/g"}`}
 	inStore := map[ID]bool{}
 	for step := range 300 {
 		for range 1 + random.IntN(3) {
-			ct.change(buckets[random.IntN(len(buckets))], `"indexes":`+declarations[random.IntN(len(declarations))])
+			bucket, allowed := buckets[random.IntN(len(buckets))], declarations
+			if bucket != "" { // A bucket cannot remove an index that it inherits.
+				allowed = declarations[1:]
+			}
+			ct.change(bucket, `"indexes":`+allowed[random.IntN(len(allowed))])
 		}
 		old := ct.update()
 		want, err := emptyCatalog.updated(nil, ct.set)
