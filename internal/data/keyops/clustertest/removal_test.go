@@ -103,7 +103,7 @@ func TestRemovalWithoutAContextNeedsAMajorityOfTheOwners(t *testing.T) {
 			}
 
 			_, err := db.Delete(t.Context(), client.Key{Type: bucketType, Bucket: "b", Key: "k"}, client.DeleteOptions{})
-			if missed, ok := errors.AsType[*client.QuorumError](err); !ok || missed.Requirement != "PR" {
+			if missed, ok := errors.AsType[*client.QuorumError](err); !ok || missed.Requirement != "R" || missed.Got != 1 {
 				t.Errorf("%s: the Go client has returned %v", bucketType, err)
 			}
 		}
@@ -117,7 +117,6 @@ func TestRemovalWithoutAContextNeedsAMajorityOfTheOwners(t *testing.T) {
 	})
 }
 
-// The client's read asks for a majority, which a linearizable key always needs.
 func TestClientDeletesALinearizableKeyWithoutAWarning(t *testing.T) {
 	runOnFiveNodes(t, "five nodes", func(t *testing.T, c *stagedCluster) {
 		call{"PUT", "/types/consistent/buckets/b/keys/k", "1"}.wantSuccess(c.other)
