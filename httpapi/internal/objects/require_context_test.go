@@ -55,6 +55,19 @@ func TestRequireContext(t *testing.T) {
 	WantResponse(t, Do(a, "PUT", KeyPath, "x", "Content-Type", "text/plain"), 503, "request timed out\n")
 }
 
+// A client that has read a missing key does not write blindly, so a concurrent value stays as a sibling.
+func TestRequireContextAcceptsTheContextOfAMissingKey(t *testing.T) {
+	const path = "/v1" + KeyPath
+	a := NewCluster(t).NewAPI(t)
+	WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{"require_context":true}}`, "Content-Type", "application/json"), 204, "")
+
+	missing := Do(a, "GET", path, "").Header.Get("X-Cartwheel-Context")
+	for _, value := range []string{"first", "second"} {
+		WantResponse(t, Do(a, "PUT", path, value, "Content-Type", "text/plain", "X-Cartwheel-Context", missing), 204, "")
+	}
+	WantResponse(t, Do(a, "GET", path, ""), 409, "-")
+}
+
 // require_context adds exactly one read, with the request's quorums, and only for blind writes.
 func TestRequireContextReadsOnce(t *testing.T) {
 	c := NewCluster(t)

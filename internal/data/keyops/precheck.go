@@ -22,7 +22,7 @@ func (op *Op) describeWrite() quorum.ReceivedWrite {
 		IsCertainRetry:       attempt.Of(op.Attempt) == attempt.CertainRetry,
 		HasTightTimeout:      op.KeyGenerated && op.Options.Timeout < op.Config.TimeFor(quorum.PostRoundTrips),
 		AsksToReplace:        op.Replace,
-		LacksRequiredContext: op.Bucket.RequireContext && len(op.Context) == 0,
+		LacksRequiredContext: op.Bucket.RequireContext && !op.HasContext && len(op.Context) == 0,
 		IsKeyGenerated:       op.KeyGenerated,
 		IsLastWriteWins:      op.Options.Lossy,
 		HasDataType:          op.Bucket.DataType != crdt.None,
