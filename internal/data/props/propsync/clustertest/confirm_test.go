@@ -179,7 +179,7 @@ func TestChangeWaitsOnlyForAMemberThatSeemsToBeUp(t *testing.T) {
 		change(1, 10*time.Millisecond)
 
 		repair := nodes[2].FailSyncs("*props*")
-		change(2, 4*time.Second)
+		nodetest.WantContains(t, nodes[0].SetProps(503, "b", `{"ttl":2}`), "the member n3 counts as up")
 		repair()
 
 		nodes[2].Stop()
