@@ -17,7 +17,7 @@ type UpdateOptions struct {
 	// the newest sibling, and the result expires with the sibling that lives longest.
 	Merge func(siblings []Value) (Value, error)
 	// Resolve is an alternative to Merge. It is the rule with which the server merges siblings, which is
-	// "union", "max" or "json_merge".
+	// "union" or "max".
 	Resolve string
 	// Attempts is the maximum number of read-modify-write cycles if the write is refused because of
 	// other clients. The default is to continue until ctx is done.
@@ -37,8 +37,9 @@ func (o UpdateOptions) validate() error {
 	return nil
 }
 
-// mergingRules are the values of Resolve that combine all siblings. The value "default" could stand for "lww".
-var mergingRules = []string{"union", "max", "json_merge"}
+// mergingRules are the values of Resolve that keep concurrent changes. With "json_merge", the later update would win every
+// field, because an update writes all fields. The value "default" could stand for any rule.
+var mergingRules = []string{"union", "max"}
 
 const updateRemedies = `use the bucket type "consistent", in which an update is atomic, or set UpdateOptions.Merge in a bucket that keeps siblings`
 
@@ -116,7 +117,10 @@ func applyChange(current *Value, change func(Value, bool) (Value, error)) (Value
 // isOvertaken reports whether no attempt of an update's write was applied, because the value that was read has changed.
 func isOvertaken(err error) bool {
 	_, isUnknown := errors.AsType[*IndeterminateError](err)
-	return errors.Is(err, ErrPrecondition) && !isUnknown
+
+	// A node of the PreviousRelease takes the context of a missing key for none. On Riak's paths, that key has no context.
+	wasCreated := errors.Is(err, ErrContextRequired)
+	return (errors.Is(err, ErrPrecondition) || wasCreated) && !isUnknown
 }
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,

@@ -164,7 +164,7 @@ func TestUpdateRefusesToLoseAChange(t *testing.T) {
 		return v, nil
 	}
 
-	for _, rule := range []string{"", "default", "lww", client.ResolveSiblings} {
+	for _, rule := range []string{"", "default", "lww", "json_merge", client.ResolveSiblings} {
 		_, err := c.Update(t.Context(), key, change, client.UpdateOptions{Resolve: rule})
 		if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), "UpdateOptions.Merge") {
 			t.Errorf("with the rule %q: %v", rule, err)

@@ -51,7 +51,8 @@ func requestsPerCall(s *scenario) {
 
 			requests := p.requests()
 			avoidsV1 := slices.ContainsFunc(requests, func(line string) bool { return !strings.Contains(line, " /v1/") })
-			if len(requests) != c.requests || avoidsV1 {
+			isGoList := s.language.name == "go" && slices.Contains([]string{"keys", "count", "entries", "query_keys", "query"}, c.Op)
+			if len(requests) != c.requests || avoidsV1 != isGoList { // Go lists and queries on Riak's paths.
 				s.Errorf("%s sends %q, want %d requests to /v1", c.Op, requests, c.requests)
 			}
 			if got, limit := p.downloaded.Load(), int64(c.values*len(value)+overheadBytes); got > limit {

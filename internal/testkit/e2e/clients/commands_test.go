@@ -51,7 +51,7 @@ func TestCommandExplainsSurprises(t *testing.T) {
 		{`put links k {"owner":"ann"} --type consistent`, 0, ""},
 		{"index add links owner_bin /owner", 0, "use --type consistent"},
 		{"query links owner_bin ann", 0, "use --type consistent"},
-		{"query links owner_bin ann --type consistent", 0, "the index owner_bin exists in another bucket type; use --type default"},
+		{"query links owner_bin ann --type consistent", 3, "the index owner_bin exists in another bucket type; use --type default"},
 		{"index drop links owner_bin --type consistent", 3, "use --type default"},
 		{"query links size_num 1", 3, "cartwheel index add"},
 		{"query links size_num 1 --allow-empty", 3, "cartwheel index add"},

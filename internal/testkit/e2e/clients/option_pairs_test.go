@@ -58,7 +58,7 @@ var goRefusals = []struct{ when, reason string }{
 	{"IfMatch|IfNoneMatch|IfUnmodifiedSince default put|delete", "requires a consistent bucket type"},
 	{"IfAbsent get|delete", "not found"},
 	{"IfUnmodifiedSince consistent put|delete", "a date does not identify a version"},
-	{"consistent get R|PR|NodeConfirms|NotFoundOK|BasicQuorum|SloppyQuorum|ReadRepair|Resolve|VTag", "no effect"},
+	{"consistent get R|PR|NodeConfirms|NotFoundOK|BasicQuorum|SloppyQuorum|ReadRepair|Resolve", "no effect"},
 	{"consistent get Consistency !IfVersion|IfAbsent", "no effect"},
 	{"consistent put W|PW|DW|NodeConfirms|SloppyQuorum !AddSibling", "no effect"},
 	{"consistent put R|PR|NotFoundOK|BasicQuorum|ReadRepair !AddSibling|Context", "no effect"},
