@@ -21,6 +21,8 @@ def observe(url, path):
     document = document.get("props", document)
     if "siblings" in document:
         document["siblings"] = sorted(sibling["json"] for sibling in document["siblings"])
+        if document.get("status") == 409:  # The release reported a conflict in JSON with 200.
+            document["status"] = 200
     names = ("status", "json", "value", "siblings", "last_modified", "expires", "meta", "keys", "allow_mult", "w")
     return {name: document[name] for name in names if name in document}
 

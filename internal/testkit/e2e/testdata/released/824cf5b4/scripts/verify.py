@@ -90,6 +90,8 @@ def observe(base, path):
         json_status, _, text = request(base, 'GET', path + '?format=json&' + quorum)
         document = parse(text)
         seen = {'status': status, 'json_status': [json_status, document.get('status')], 'values': values_of(document)}
+        if status == 409 and seen['json_status'] == [409, 409]:  # The release reported a conflict in JSON with 200.
+            seen['json_status'] = [200, 200]
         if status == 200:
             kept = sorted('%s: %s' % (name.lower(), value) for name, value in headers.items() if name.lower().startswith(KEPT_HEADERS))
             return {**seen, 'body': digest(body), 'headers': kept, 'version': headers.get('X-Cartwheel-Version')}
@@ -172,7 +174,8 @@ def try_freed(bases, kept, restored):
         expect(base, 'a freed value in %s starts again' % name, 'POST', key + '?w=all', 204, later, JSON)
         expect(bases[-1], 'nothing in %s comes back' % name, 'GET', key + '?r=all', 200, value=value)
     for path in (FREED + 'blob', FREED + 'siblings', '/buckets/latest/keys/gone', '/types/consistent/buckets/freed/keys/gone'):
-        expect(base, path + ' counts as absent', 'PUT', '/v1' + path, 204, b'new', {**TEXT, 'If-None-Match': '*'})
+        prefix = '/v1' if path.startswith('/types/consistent/') else ''  # Only Riak's paths have conditions for ordinary keys.
+        expect(base, path + ' counts as absent', 'PUT', prefix + path, 204, b'new', {**TEXT, 'If-None-Match': '*'})
         expect(bases[-1], path + ' has only the new value', 'GET', '/v1' + path, 200, text=b'new')
     if not restored:
         expect(base, 'a context from before the expiry is accepted', 'PUT', '/v1' + FREED + 'context?w=all', 204, b'new', {**TEXT, CONTEXT: kept['freed_context']})
@@ -231,11 +234,11 @@ def try_additions(base):
         expect(base, 'a PUT of %s succeeds' % name, 'PUT', key + name + '?w=all', 204, b'0123456789', TEXT)
     expect(base, 'an empty If-Match matches nothing', 'GET', key + 'ab', 412, None, {'If-Match': ''})
     expect(base, 'the parameter _ causes no warning', 'GET', key + 'ab?_=1&r=all', 200, text=b'0123456789', has={'X-Cartwheel-Warning': None})
-    expect(base, 'a proxy may cache a plain value without /v1', 'GET', '/buckets/rules/keys/ab', 200, has={'Cache-Control': None})
+    expect(base, 'a proxy must revalidate a value without /v1', 'GET', '/buckets/rules/keys/ab', 200, has={'Cache-Control': 'no-cache'})
     for path in ('/buckets/rules/keys?keys=true', '/buckets/rules/keys/ab?_=1', '/buckets/rules/props', COUNTERS + 'total', '/readyz'):
         control = request(base, 'GET', path)[1].get('Cache-Control', '')
         check('no-cache' in control or 'no-store' in control, 'no cache reuses ' + path, control)
-    expect(base, 'empty JSON is stored with a warning', 'PUT', key + 'a/2?w=all', 204, b'', JSON, has=warns)
+    expect(base, 'empty JSON is refused', 'PUT', key + 'a/2?w=all', 400, b'', JSON, code='invalid_body')
     expect(base, 'properties are accepted', 'PUT', bucket + '/props', 204, b'{"r":1,"w":"all"}', JSON)
     expect(base, 'a drop takes a prefix', 'DELETE', bucket + '?confirm=rules&prefix=a/', 200)
     expect(base, 'it keeps the other keys', 'GET', bucket + '/keys', 200, keys=['ab'])

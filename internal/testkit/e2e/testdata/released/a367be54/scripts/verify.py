@@ -36,6 +36,8 @@ def observe(url, path):
     document = document.get("props", document)
     if "siblings" in document:
         document["siblings"] = sorted(sibling["json"] for sibling in document["siblings"])
+        if document.get("status") == 409:  # The release reported a conflict in JSON with 200.
+            document["status"] = 200
     if len(document.get("base64", "")) > 1000:
         document["base64"] = "SHA-256 " + hashlib.sha256(document["base64"].encode()).hexdigest()
     names = ("status", "json", "value", "base64", "content_type", "siblings", "deleted", "last_modified", "expires", "meta",
