@@ -138,7 +138,7 @@ def try_kept(base, kept, restored):
     conflict = '/v1/buckets/conflicts/keys/'
     expect(base, 'an old context is accepted', 'PUT', conflict + 'partition', 204, b'merged', {CONTEXT: kept['context']})
     expect(base, 'an old context replaces its conflict', 'GET', conflict + 'partition?r=all', 200, text=b'merged')
-    expect(base, 'an old ETag matches', 'PUT', '/v1/buckets/values/keys/json', 204, b'1', {**JSON, 'If-Match': kept['etag']})
+    expect(base, 'an old ETag matches', 'GET', '/v1/buckets/values/keys/json', 304, None, {'If-None-Match': kept['etag']})
     expect(base, 'an old version matches', 'PUT', names + 'before01', 204, b'next', {'If-Match': kept['version']})
     expect(base, 'an old session token is accepted', 'GET', '/v1/buckets/values/keys/session?r=1', 200, None, {'X-Cartwheel-Session': kept['session']}, b'mine')
     try_cursor(base, kept, {'after-cursor', *('missed%d' % i for i in range(6))})

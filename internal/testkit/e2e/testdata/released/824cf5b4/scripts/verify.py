@@ -228,7 +228,7 @@ def try_contexts(bases, kept):
 
 def try_additions(base):
     """The rules that 0.11.0 has added to the API, on new buckets."""
-    bucket, warns = '/v1/buckets/rules', {'X-Cartwheel-Warning': True}
+    bucket = '/v1/buckets/rules'
     key = bucket + '/keys/'
     for name in ('a/1', 'ab'):
         expect(base, 'a PUT of %s succeeds' % name, 'PUT', key + name + '?w=all', 204, b'0123456789', TEXT)
