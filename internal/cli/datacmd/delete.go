@@ -39,7 +39,7 @@ To delete all keys with a prefix, use "cartwheel bucket drop BUCKET --prefix PRE
 
 See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		Example: `  cartwheel delete fruit plum
-  CONTEXT=$(cartwheel get fruit pear --context-only); cartwheel delete fruit pear --context "$CONTEXT" -v`,
+  CONTEXT=$(cartwheel get fruit pear --context-only); cartwheel delete fruit pear --context "${CONTEXT:?}" -v`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]

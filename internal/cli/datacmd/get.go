@@ -43,7 +43,7 @@ siblings count as one value, except with --resolve siblings. To replace siblings
 With the context, that put keeps any value that was written after the get:
 
   CONTEXT=$(cartwheel get BUCKET KEY --context-only)
-  cartwheel put BUCKET KEY VALUE --context "$CONTEXT"
+  cartwheel put BUCKET KEY VALUE --context "${CONTEXT:?}"
 
 --context-only also prints the context of a missing key, with exit code 3.
 
@@ -53,7 +53,7 @@ In a consistent bucket type, --json and --verbose also show the version, for use
 See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 		Example: `  cartwheel get fruit apple
   cartwheel get fruit apple --r all --json
-  CONTEXT=$(cartwheel get fruit apple --context-only); cartwheel put fruit apple 'red' --context "$CONTEXT"`,
+  CONTEXT=$(cartwheel get fruit apple --context-only); cartwheel put fruit apple 'red' --context "${CONTEXT:?}"`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
