@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // UpdateOptions are the options of [Client.Update]. Outside a consistent bucket type, either Merge or Resolve must be set.
@@ -123,12 +124,19 @@ func isOvertaken(err error) bool {
 	return (errors.Is(err, ErrPrecondition) || wasCreated) && !isUnknown
 }
 
+// updateCanContinue is in the error of a read if the update may read one replica instead, because its write would still succeed.
+const updateCanContinue = "can continue with r=1"
+
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
 // and the options for the write that replaces exactly that value.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum}
 
 	obj, err := c.readMergeable(ctx, key, opts)
+	if missed, hasMissed := errors.AsType[*QuorumError](err); hasMissed && strings.Contains(missed.Message, updateCanContinue) {
+		opts.R = "1"
+		obj, err = c.readMergeable(ctx, key, opts)
+	}
 	if missing, isMissing := errors.AsType[*NotFoundError](err); isMissing {
 		obj = &Object{Context: missing.Context, Receipt: missing.Receipt}
 	} else if err != nil {

@@ -1,11 +1,12 @@
 // Code generated from src/update.js by "npm run generate". DO NOT EDIT.
 "use strict";
-const { ConditionError, RequestError, UnknownOutcomeError } = require("./errors.js");
+const { ConditionError, RequestError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
 const { putOperation } = require("./operations.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } = require("./values.js");
 const MAX_CONFLICTS = 100;
 const MERGING_RULES = ["union", "max"];
+const CAN_CONTINUE = "can continue with r=1";
 const GZIP_MAGIC = [0x1f, 0x8b];
 async function updateKey(remote, merge, key, change, { ttl, ...options }) {
   const canMerge = merge !== undefined || MERGING_RULES.includes(remote.resolve ?? "");
@@ -35,6 +36,8 @@ async function readForUpdate(remote, key, options, rule) {
   const failure = `Could not update ${remote.name}/${key}, because a concurrent change could be lost.`;
   const atomicRemedy = 'open the bucket with type: "consistent", where an update is atomic.';
   const read = await remote.read(key, options, rule).catch((cause) => {
+    const canContinue = cause instanceof UnavailableError && cause.message.includes(CAN_CONTINUE);
+    if (canContinue) return remote.read(key, { ...options, r: 1 }, rule);
     const isOrdinaryType = cause instanceof RequestError && cause.message.includes("requires a consistent bucket type");
     if (!isOrdinaryType) throw cause;
     const { httpStatus, code } = cause;

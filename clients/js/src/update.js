@@ -1,6 +1,6 @@
 // Reads a key, changes its value and writes it back, without losing a concurrent change or an attribute of the value.
 
-import { ConditionError, RequestError, UnknownOutcomeError } from "./errors.js";
+import { ConditionError, RequestError, UnavailableError, UnknownOutcomeError } from "./errors.js";
 import { putOperation } from "./operations.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } from "./values.js";
@@ -12,6 +12,8 @@ import { Entry, JSON_TYPE, TEXT_TYPE, lastExpiry, newestOf, storedValues } from 
 const MAX_CONFLICTS = 100;
 // With json_merge, the later of two updates would win every field, including those that only the other update has changed.
 const MERGING_RULES = ["union", "max"];
+// A node says this if the update may read one replica instead, because its write would still succeed.
+const CAN_CONTINUE = "can continue with r=1";
 const GZIP_MAGIC = [0x1f, 0x8b];
 
 /**
@@ -61,6 +63,9 @@ async function readForUpdate(remote, key, options, rule) {
   const atomicRemedy = 'open the bucket with type: "consistent", where an update is atomic.';
 
   const read = await remote.read(key, options, rule).catch((cause) => {
+    const canContinue = cause instanceof UnavailableError && cause.message.includes(CAN_CONTINUE);
+    if (canContinue) return remote.read(key, { ...options, r: 1 }, rule);
+
     const isOrdinaryType = cause instanceof RequestError && cause.message.includes("requires a consistent bucket type");
     if (!isOrdinaryType) throw cause;
 

@@ -65,6 +65,9 @@ func (q *Request) explain(err error) (e *web.Error) {
 	if q.hasMissedRemovalRead(missed) {
 		e.Textf("%s%s", e, web.Wording{V1: removalHint})
 	}
+	if q.letsUpdateContinue(missed) {
+		e.Textf("%s%s", e, web.Wording{V1: updateHint})
+	}
 	mayBeStored := missed != nil && missed.Written || written && errors.Is(err, quorum.ErrTimeout)
 	if mayBeStored && q.Action == keyops.Update && q.RequestID == (vclock.RequestID{}) {
 		e.Textf("%s%s", e, web.Wording{V1: "A retry may count twice; to prevent that, send the same Idempotency-Key from the first attempt on.\n"})

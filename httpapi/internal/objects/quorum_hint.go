@@ -67,6 +67,32 @@ func (q *Request) hasMissedRemovalRead(missed *quorum.UnsatisfiedError) bool {
 	return mayRemove && missed != nil && missed.Level == "R" && !missed.Written
 }
 
+// updateHint follows the error of a read after which a merging update may read one replica. The clients look for this sentence.
+const updateHint = "An update that merges siblings can continue with r=1.\n"
+
+// letsUpdateContinue reports whether a read for a merge has missed only the default quorum, and whether the nodes that have
+// replied could acknowledge a write. The values that a read of one replica misses then stay as siblings.
+func (q *Request) letsUpdateContinue(missed *quorum.UnsatisfiedError) bool {
+	if missed == nil || !missed.R1Suffices || q.Action != keyops.Get || !q.params.resolve.Set || q.Options.Lossy {
+		return false
+	}
+
+	hasDefaultR := !q.params.r.Set && !q.params.consistency.setsQuorums() && q.Options.R == quorum.LevelQuorum
+	return hasDefaultR && couldAcknowledge(missed.Receipt, q.Options)
+}
+
+// couldAcknowledge reports whether the nodes of a read's receipt are enough for the quorums of a write.
+func couldAcknowledge(replied quorum.Receipt, o quorum.Options) bool {
+	replicas := replied.Primaries
+	if o.Sloppy {
+		replicas = replied.Replicas
+	}
+
+	hasReplicas := max(replicasFor(o.W, replied.N), replicasFor(o.DW, replied.N)) <= replicas
+	hasOwners := replicasFor(o.PW, replied.N) <= replied.Primaries
+	return hasReplicas && hasOwners
+}
+
 // isBucketQuorum reports whether the named quorum (W, DW or PW) comes from the bucket's properties,
 // because the request does not set it.
 func isBucketQuorum(p *params, level string) bool {

@@ -57,7 +57,7 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 		nodes := env.StartWithTwoOwnersDown(func(nodes []*nodetest.Node) {
 			for bucket, props := range map[string]string{
 				"single": `{"allow_mult":false}`, "last": `{"last_write_wins":true}`, "resolved": `{"resolve":"lww"}`,
-				"required": `{"require_context":true}`,
+				"required": `{"require_context":true}`, "all": `{"r":"all"}`, "owners": `{"pw":2}`, "strict": `{"sloppy_quorum":false}`,
 			} {
 				nodes[0].SetProps(http.StatusNoContent, bucket, props)
 			}
@@ -75,7 +75,7 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 		}
 		one := client.Quorum{R: "1"}
 		for _, bucket := range []string{"b", "b", "required", "required", "resolved"} {
-			nodetest.Must(t, update(bucket, "k", one))
+			nodetest.Must(t, update(bucket, "k", client.Quorum{}))
 		}
 		nodes[4].Get("k", "xx")
 
@@ -84,12 +84,16 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 				t.Errorf("in the bucket %s: %v", bucket, err)
 			}
 		}
-		err = update("b", "new", client.Quorum{})
-		if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {
-			t.Errorf("with the default quorum: %v", err)
+		for bucket, q := range map[string]client.Quorum{
+			"b": {R: "quorum"}, "resolved": {Consistency: client.ConsistencyQuorum}, "all": {}, "owners": {}, "strict": {}, "single": {},
+		} {
+			err := update(bucket, "new", q)
+			if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Got != 1 {
+				t.Errorf("in the bucket %s with the quorum %+v: %v", bucket, q, err)
+			}
 		}
 
-		nodetest.Must(t, update("b", "unseen", one))
+		nodetest.Must(t, update("b", "unseen", client.Quorum{}))
 		env.Restart(nodes, 1)
 		env.Restart(nodes, 2)
 		env.Await("the owners to return", func() bool { return nodetest.AllConnected(nodes) })

@@ -47,6 +47,36 @@ func TestLastingOutage(t *testing.T) {
 	group.Wait()
 }
 
+// With two of three nodes down, an update that needs a second replica fails and changes nothing.
+func TestUpdateWithOneNodeLeft(t *testing.T) {
+	t.Parallel()
+	nodes := lab.StartCluster(t, 3, "--partitions", "8", "--durability", "os")
+	c := &cluster{urls: []string{"http://" + nodes[0].HTTP}}
+	c.admin = newGoClient(t, c.urls)
+
+	for name, props := range map[string]map[string]any{"w1": {"w": 1}, "dw2": {"w": 1, "dw": 2}} {
+		must(t, c.admin.SetProperties(t.Context(), client.Bucket{Name: name}, props))
+	}
+	for _, node := range nodes[1:] {
+		node.Kill()
+	}
+	nodes[0].AwaitAlive(t, 1)
+
+	c.forEachLanguage(t, func(s *scenario) {
+		d := s.connect(s.urls...)
+		key := client.NewRequestID() // The languages share the buckets.
+
+		for _, bucket := range []string{"plain", "dw2"} {
+			d.bucket = bucket
+			d.expectError("unavailable", appendText("default", key, "milk"))
+		}
+
+		d.bucket = "w1"
+		d.do(appendText("default", key, "tea"))
+		s.expectStrings(d.do(request{Op: "get", Key: key, Consistency: "eventual"}).Values, "tea")
+	})
+}
+
 // outageEndpoint is a proxy whose fault also applies to probes.
 type outageEndpoint struct {
 	e2e.Blackhole
@@ -134,7 +164,7 @@ func callsInOutage(s *scenario) {
 	cart := s.keyWithOneOwner("default", "cart")
 	lock := s.keyWithOneOwner("consistent", "lock")
 	working := []request{
-		{Op: "update", Key: cart, Value: "tea", Merge: true, R: "1"},
+		{Op: "update", Key: cart, Value: "tea", Merge: true},
 		{Op: "get", Key: cart},
 		{Op: "put", Key: s.keyWithOneOwner("default", "sibling"), Value: "tea", Context: new("")},
 		{Op: "put", Key: s.keyWithOneOwner("default", "put"), Value: "tea"},
@@ -182,20 +212,21 @@ func callsInOutage(s *scenario) {
 	})
 }
 
-// updatesInOutage checks that an update reads one replica only on request, and then keeps the values that it has missed.
+// updatesInOutage checks that an update reads one replica unless it has its own quorum, and then keeps the values that it has missed.
 func updatesInOutage(s *scenario) {
 	d, p := s.connectThroughProxy(s.urls...)
 	d.expectError("unavailable", appendText("consistent", s.keyWithOneOwner("consistent", "cart"), "tea"))
 
 	key := s.keyWithOneOwner("default", "cart")
 	update := appendText("default", key, "tea")
-	s.expect("the calls of a failed update's function", d.expectError("unavailable", update).Changes, 0)
+	strict := update
+	strict.R = "2"
+	s.expect("the calls of a failed update's function", d.expectError("unavailable", strict).Changes, 0)
 
 	other := s.connectInGo()
 	p.inject(beforeFirstWrite(func() {
 		s.expectOutcome(other.try(request{Op: "put", Key: key, Value: "milk", Context: new("")}), "")
 	}))
-	update.R = "1"
 	d.do(update)
 
 	values := d.do(request{Op: "fetch", Key: key, R: "1"}).Values
