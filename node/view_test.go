@@ -24,7 +24,10 @@ func TestPropertiesChangeWhileFirstViewIsBuilt(t *testing.T) {
 		n.ViewMu().Lock()
 		first := n.ViewPointer().Swap(nil)
 		applied := make(chan error)
-		go func() { applied <- n.PropSync.Apply(t.Context(), change) }()
+		go func() {
+			_, err := n.Props.Apply(change) // A node without a view refuses requests, but accepts changes from gossip.
+			applied <- err
+		}()
 		for n.Props.Set().Placement() == first.Placement {
 			runtime.Gosched()
 		}
