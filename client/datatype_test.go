@@ -114,7 +114,7 @@ func TestInvalidOperationsAreNotSent(t *testing.T) {
 			t.Errorf("operation %d: got the errors %v and %v, want ErrBadRequest", i, err, batchErr)
 		}
 	}
-	for i, opts := range []client.ApplyOptions{{Context: "c"}, {TTL: -1}, {RequestID: "x"}, {RequestID: client.NewRequestID(), IdempotencyKey: "k"}} {
+	for i, opts := range []client.ApplyOptions{{Context: "c"}, {TTL: -1}, {TTL: 3600}, {RequestID: "x"}, {RequestID: client.NewRequestID(), IdempotencyKey: "k"}} {
 		if _, err := c.Increment(t.Context(), typedKey, 1, opts); !errors.Is(err, client.ErrBadRequest) {
 			t.Errorf("options %d: got %v, want ErrBadRequest", i, err)
 		}

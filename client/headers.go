@@ -116,7 +116,7 @@ func setWriteHeaders(h http.Header, context string, id writeID, conditions Condi
 }
 
 // requestHeader returns the request headers for the value's content type, metadata and expiry time.
-// It rejects a negative TTL, and metadata that HTTP cannot carry unchanged.
+// It rejects a TTL below a millisecond, and metadata that HTTP cannot carry unchanged.
 func (v Value) requestHeader() (http.Header, error) {
 	h := http.Header{}
 	for name, values := range v.Extra {
@@ -133,6 +133,8 @@ func (v Value) requestHeader() (http.Header, error) {
 	switch {
 	case v.TTL < 0:
 		return nil, fmt.Errorf("client: the TTL %v is negative: %w", v.TTL, ErrBadRequest)
+	case v.TTL > 0 && v.TTL < time.Millisecond:
+		return nil, fmt.Errorf("client: the TTL %v is shorter than a millisecond; for seconds, multiply it by time.Second: %w", v.TTL, ErrBadRequest)
 	case v.TTL == Never:
 		h.Set(headerExpires, "never")
 	case v.TTL > 0:

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"time"
 )
 
 // ErrChangeUnconfirmed is matched, in addition to the cause of the failure, by the error of a change of
@@ -83,6 +85,11 @@ var errNoType = fmt.Errorf("client: the name of a bucket type must not be empty:
 // putProperties sets properties of the bucket or bucket type at path. subject names that bucket or
 // type in errors.
 func (c *Client) putProperties(ctx context.Context, path, subject string, props map[string]any) error {
+	if ttl, isDuration := props["ttl"].(time.Duration); isDuration {
+		props = maps.Clone(props)
+		props["ttl"] = ttl.String() // JSON would have nanoseconds, which a node reads as seconds.
+	}
+
 	body, err := json.Marshal(map[string]any{"props": props})
 	if err != nil {
 		return fmt.Errorf("client: encode the properties of %s: %w: %w", subject, ErrBadRequest, err)

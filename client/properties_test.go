@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"testing"
+	"time"
 
 	"cartwheel/client"
 )
@@ -22,10 +23,10 @@ func TestProperties(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, `{"props":{"allow_mult":true,"n_val":3}}`)
 	})
-	if err := c.SetProperties(t.Context(), client.Bucket{Name: "a/b +"}, map[string]any{"allow_mult": true}); err != nil {
+	if err := c.SetProperties(t.Context(), client.Bucket{Name: "a/b +"}, map[string]any{"allow_mult": true, "ttl": time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	if path != "PUT /buckets/a%2Fb%20%2B/props" || contentType != "application/json" || body != `{"props":{"allow_mult":true}}` {
+	if path != "PUT /buckets/a%2Fb%20%2B/props" || contentType != "application/json" || body != `{"props":{"allow_mult":true,"ttl":"1h0m0s"}}` {
 		t.Errorf("sent %s, %s, %s", path, contentType, body)
 	}
 	got, err := c.Properties(t.Context(), client.Bucket{Name: "b"})
