@@ -323,7 +323,7 @@ func (d *apiDriver) checkBatches() {
 {"op":"get","key":"` + longName + `"}
 {"op":"delete","key":"k"}
 {"op":"delete","key":"k"}
-{nonsense}
+{"op":"nonsense"}
 `
 	for _, root := range []string{"/buckets/e", "/types/T/buckets/e"} {
 		resp := d.send(200, "POST", root+"/batch?returnbody=true", lines, nodetest.AsBatch...)
