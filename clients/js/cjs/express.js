@@ -1,5 +1,6 @@
 // Code generated from src/express.js by "npm run generate". DO NOT EDIT.
 "use strict";
+const { AsyncLocalStorage } = require("node:async_hooks");
 const { createHash } = require("node:crypto");
 const { nextTick } = require("node:process");
 const session = require("express-session");
@@ -19,6 +20,7 @@ class CartwheelStore extends session.Store {
   #submitted = new WeakMap();
   #writes = new Map();
   #requests = new Set();
+  #failedLoad = new AsyncLocalStorage();
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
@@ -29,7 +31,7 @@ class CartwheelStore extends session.Store {
     this.#ttl = ttl;
   }
   get(id, callback) {
-    report("load", this.#load(id), callback);
+    report("load", this.#load(id), (error, data) => (error ? this.#failedLoad.run(id, callback, error) : callback(null, data)));
   }
   set(id, data, callback) {
     report("save", holdResponse(Object(data).req, this.#save(id, data), callback), callback);
@@ -38,8 +40,9 @@ class CartwheelStore extends session.Store {
     report("extend", this.#extend(id, data), callback);
   }
   destroy(id, callback) {
-    const removed = this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
     const logouts = [...this.#requests].filter((request) => request.sessionID === id && !request.session);
+    const followsFailedLoad = callback?.name === "ondestroy" && logouts.length === 0 && this.#failedLoad.getStore() === id;
+    const removed = followsFailedLoad ? Promise.resolve() : this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
     report("delete", logouts.reduce((write, request) => holdResponse(request, write, callback), removed), callback);
   }
   all(callback) {

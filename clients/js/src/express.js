@@ -1,6 +1,7 @@
 // The store for express-session. A session is a linearizable key, and its fields are written only on the condition of a version.
 // Such a write cannot bring back a deleted key, with or without a tombstone.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { nextTick } from "node:process";
 import session from "express-session";
@@ -32,6 +33,8 @@ export class CartwheelStore extends session.Store {
   #writes = new Map();
   /** @type {Set<{sessionID: string, session?: unknown}>} The requests in flight that have loaded a session. */
   #requests = new Set();
+  /** @type {AsyncLocalStorage<string>} The id of the session that the current request has failed to load. */
+  #failedLoad = new AsyncLocalStorage();
 
   /**
    * @param {api.Database} client
@@ -49,7 +52,7 @@ export class CartwheelStore extends session.Store {
 
   /** @type {declared.CartwheelStore["get"]} */
   get(id, callback) {
-    report("load", this.#load(id), callback);
+    report("load", this.#load(id), (error, data) => (error ? this.#failedLoad.run(id, callback, error) : callback(null, data)));
   }
 
   /** @type {declared.CartwheelStore["set"]} */
@@ -64,9 +67,12 @@ export class CartwheelStore extends session.Store {
 
   /** @type {declared.CartwheelStore["destroy"]} */
   destroy(id, callback) {
-    const removed = this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
     // With `unset: "destroy"`, express-session deletes the session as the response ends, and does not say for which request.
     const logouts = [...this.#requests].filter((request) => request.sessionID === id && !request.session);
+    // It also does so after a failed load, which would turn a short outage into a logout.
+    const followsFailedLoad = callback?.name === "ondestroy" && logouts.length === 0 && this.#failedLoad.getStore() === id;
+
+    const removed = followsFailedLoad ? Promise.resolve() : this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
     report("delete", logouts.reduce((write, request) => holdResponse(request, write, callback), removed), callback);
   }
 

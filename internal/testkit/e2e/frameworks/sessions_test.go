@@ -93,6 +93,9 @@ func TestWebSessionsOnOneNode(t *testing.T) {
 			}
 			v.setTrap("GET", reject)
 			expectServerError(t, v)
+			if stored := get(v.keyURL(), ""); stored.status != http.StatusOK {
+				t.Errorf("a failed load has ended the session: %+v", stored)
+			}
 		}
 	})
 }
