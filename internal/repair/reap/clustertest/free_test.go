@@ -117,7 +117,7 @@ func TestDropOfExpiredValuesKeepsRenewalsAndHidesOlderValues(t *testing.T) {
 				env.CutApart(nodes[:2], nodes[2:])
 				clocks.Set(-time.Hour, nodes[2])
 				nodes[2].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/renewed?w=1", "newer", "Content-Type", "text/plain", "X-Riak-Vclock", context)
-				nodes[2].Want(http.StatusNoContent, "POST", setPath+"?w=1", `{"add":"newer"}`, "Content-Type", "application/json")
+				nodes[2].Want(http.StatusNoContent, "POST", setPath+"?w=1&ttl=never", `{"add":"newer"}`, "Content-Type", "application/json")
 				clocks.Set(0, nodes[2])
 				nodes[0].Want(http.StatusNoContent, "PUT", plainPath+"replaced?ttl=1", largeValue)
 				time.Sleep(time.Minute)
