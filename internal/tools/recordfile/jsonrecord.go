@@ -63,6 +63,9 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if !jsonsyntax.IsValid(text) {
 		return rec, explainSyntaxError(text)
 	}
+	if isErrorLine(text) {
+		return rec, errIncompleteExport
+	}
 	if o.entries != nil {
 		return o.entries.decode(text)
 	}

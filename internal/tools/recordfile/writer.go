@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // Writer writes records as JSON lines, from which a Reader returns equal records. It is not safe
@@ -122,7 +123,7 @@ func checkMetadata(v client.Value) error {
 func (o *objectBuilder) addValue(v client.Value, asBase64 bool) error {
 	defaultType := BinaryType
 	switch {
-	case v.ContentType == JSONType && isCompactJSON(v.Body):
+	case v.ContentType == JSONType && isCompactJSON(v.Body) && fitsDepthOfRecord(v.Body):
 		defaultType = JSONType
 		o.addRaw("value", v.Body)
 	case !asBase64 && utf8.Valid(v.Body) && !hasManyControlBytes(v.Body):
@@ -147,6 +148,18 @@ func isCompactJSON(body []byte) bool {
 	}
 	compact, err := jsontext.AppendFormat(nil, body, lenientJSON...)
 	return err == nil && bytes.Equal(compact, body)
+}
+
+// fitsDepthOfRecord reports whether a Reader accepts the nesting of valid JSON even as the value of a sibling, which
+// is three levels deep in its line.
+func fitsDepthOfRecord(body []byte) bool {
+	const opening, closing = "[[[", "]]]"
+
+	containers := bytes.Count(body, []byte("[")) + bytes.Count(body, []byte("{"))
+	if len(opening)+containers <= jsonsyntax.MaxDepth {
+		return true
+	}
+	return jsonsyntax.IsValid(fmt.Appendf(nil, "%s%s%s", opening, body, closing))
 }
 
 // hasManyControlBytes reports whether text has so many control characters that base64 is preferable
