@@ -2,10 +2,14 @@ package cmdutil
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
+	"time"
 )
 
 func TestInterruptibleReadsEverything(t *testing.T) {
@@ -25,5 +29,20 @@ func TestInterruptibleReadsEverything(t *testing.T) {
 	boom := errors.New("boom")
 	if _, err := io.ReadAll(NewInterruptibleReader(t.Context(), iotest.ErrReader(boom))); !errors.Is(err, boom) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Ctrl-C can end the writer of a pipe before the signal reaches the reader.
+func TestLateSignalInterruptsOnlyAnUnterminatedLine(t *testing.T) {
+	for text, want := range map[string]error{"a\nhal": context.Canceled, "a\nwhole\n": nil, "": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			time.AfterFunc(signalGrace/2, cancel)
+
+			if _, err := io.ReadAll(NewInterruptibleReader(ctx, strings.NewReader(text))); !errors.Is(err, want) {
+				t.Errorf("%q: got %v, want %v", text, err, want)
+			}
+		})
 	}
 }
