@@ -13,6 +13,13 @@ import (
 // consulFields are the fields of an entry from "consul kv export" or from Consul's HTTP API, which capitalizes them.
 var consulFields = []string{"key", "value", "flags", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex"}
 
+var (
+	errConsulSession = errors.New("a session holds the key, which would be neither locked nor released here; " +
+		"to store such keys permanently, load the output of jq 'del(.[].Session)', or else remove them from the export")
+	errConsulKey = errors.New("the key contains U+FFFD, which Consul exports in place of bytes that are not UTF-8; " +
+		"correct the key in the export")
+)
+
 // decodeConsul converts an entry of Consul, whose key is text and whose value is base64.
 func (d *entryDecoder) decodeConsul(text []byte) (rec Record, err error) {
 	fields, err := d.splitFields(text, consulFields)
@@ -41,11 +48,11 @@ func (d *entryDecoder) decodeConsul(text []byte) (rec Record, err error) {
 	for _, name := range []string{"flags", "namespace", "partition"} {
 		keepAsMetadata(&value, "consul-"+name, fields[name])
 	}
-	if keepAsMetadata(&value, "consul-session", fields["session"]) {
-		d.ephemeral.add(rec.Key)
+	if isSet(fields["session"]) {
+		return rec, errConsulSession
 	}
 	if strings.Contains(rec.Key, "\uFFFD") {
-		d.replaced.add(rec.Key)
+		return rec, errConsulKey
 	}
 
 	rec.Values = []client.Value{value}

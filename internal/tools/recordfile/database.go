@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -66,6 +67,9 @@ func (o *Options) parseDocument(text []byte) (rec Record, err error) {
 	rec.Key, err = findKey(document, cmp.Or(o.Key, "_id"), parseDocumentKey)
 	if o.Key == "" && errors.Is(err, errNoKey) {
 		err = fmt.Errorf(`"_id" %w; use --key to choose another field`, errNoKey)
+	}
+	if o.From == CouchDB && bytes.Contains(findChild(document, "_attachments"), []byte(`"stub":true`)) {
+		o.gaps.stubs++
 	}
 	return rec, err
 }

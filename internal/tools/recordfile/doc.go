@@ -14,7 +14,8 @@
 // result. Any other encoding must be named in [Options].
 //
 // The same data produces the same [Record] in every format, because a table cell is treated like a
-// JSON string, unless [Options.Numbers] names its column (number.go).
+// JSON string, unless [Options.Numbers] names its column (number.go). JSON objects without a
+// field for a value are stored as documents if [Options.Key] names their key (document.go).
 //
 // With [Options.From], the reader converts the export of another database to plain JSON documents
 // (database.go). Numbers are converted as text, and never pass through floating point. recognize.go
@@ -24,7 +25,8 @@
 // # Errors
 //
 // A problem with a single record is an [*Error], which gives the position, the cause and the
-// remedy. Reading can continue after such an error. Any other error is fatal.
+// remedy. Reading can continue after such an error. Any other error is fatal. An input that shows
+// that it lacks data ends with [ErrIncomplete] instead of io.EOF (gaps.go).
 //
 // The reader never loses data. It rejects text that it could only decode by replacing characters.
 // It also rejects a truncated last record if the format reveals the truncation. Arrays, quoted

@@ -2,6 +2,7 @@ package recordfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,47 +12,20 @@ import (
 	"cartwheel/internal/base/jsonsyntax"
 )
 
-// entryDecoder converts the entries of one Consul or etcd export to records with the same keys and bytes. It also collects the
-// facts for the warnings.
+// entryDecoder converts the entries of one Consul or etcd export to records with the same keys and bytes.
 type entryDecoder struct {
-	from     Database
-	scope    string // Consul's partition and namespace in the first entry
-	hasValue bool   // an entry of etcd had the field "value"
-
-	ephemeral keyTally // keys with a lease or a session
-	valueless keyTally // keys of etcd without the field "value"
-	replaced  keyTally // keys of Consul that contain U+FFFD
-	escaped   keyTally // keys that cannot be written as a plain path
+	from         Database
+	scope        string // Consul's partition and namespace in the first entry
+	hasValue     bool   // an entry of etcd had the field "value"
+	hasValueless bool   // an entry of etcd lacked that field
 }
 
-// keyTally counts the keys that a warning applies to, and keeps the first key as an example.
-type keyTally struct {
-	count int
-	first string
-}
-
-func (t *keyTally) add(key string) {
-	if t.count == 0 {
-		t.first = truncateName(key)
-	}
-	t.count++
-}
-
-// decode converts a valid JSON object. After an error, rec.Key holds the key if it could be parsed.
-func (d *entryDecoder) decode(text []byte) (rec Record, err error) {
+// decode converts a valid JSON object. After an error, the record holds the key if it could be parsed.
+func (d *entryDecoder) decode(text []byte) (Record, error) {
 	if d.from == Consul {
-		rec, err = d.decodeConsul(text)
-	} else {
-		rec, err = d.decodeEtcd(text)
+		return d.decodeConsul(text)
 	}
-	if err != nil {
-		return rec, err
-	}
-
-	if !isPlainPath(rec.Key) {
-		d.escaped.add(rec.Key)
-	}
-	return rec, nil
+	return d.decodeEtcd(text)
 }
 
 // splitFields returns the fields of a valid JSON object by their names in lower case. An unknown or repeated field is an
@@ -113,48 +87,29 @@ func detectContentType(body []byte) string {
 	return TextType
 }
 
-// keepAsMetadata adds a field to the metadata of v, unless the field is missing, empty or zero. It reports whether it did so.
-func keepAsMetadata(v *client.Value, name string, raw []byte) bool {
+// isSet reports whether a field is neither missing, empty nor zero.
+func isSet(raw []byte) bool {
 	text := optionalText(raw)
-	if text == "" || text == "0" {
-		return false
+	return text != "" && text != "0"
+}
+
+// keepAsMetadata adds a field to the metadata of v, if the field is set.
+func keepAsMetadata(v *client.Value, name string, raw []byte) {
+	if !isSet(raw) {
+		return
 	}
 
 	if v.Meta == nil {
 		v.Meta = map[string]string{}
 	}
-	v.Meta[name] = text
-	return true
+	v.Meta[name] = scalarText(raw)
 }
 
-// isPlainPath reports whether a URL below /v1 can name the key without escaping its slashes.
-func isPlainPath(key string) bool {
-	for segment := range strings.SplitSeq(key, "/") {
-		if segment == "" || segment == "." || segment == ".." {
-			return false
-		}
-	}
-	return true
-}
-
-// emptyExportWarning names the mistakes for which the other store exports nothing without an error.
-func (d *entryDecoder) emptyExportWarning() string {
+// emptyExportError names the mistakes for which the other store exports nothing without an error.
+func (d *entryDecoder) emptyExportError() error {
 	if d.from == Consul {
-		return "the export has no entries; check its prefix and its token, because Consul silently omits the keys that the token may not read"
+		return errors.New("the export has no entries; check its prefix and its token, " +
+			"because Consul silently omits the keys that the token may not read")
 	}
-	return "the export has no entries; check its prefix, including any leading slash, and pass --prefix to etcdctl"
-}
-
-// warnings describes the keys that may differ from those in the other store, or that behave differently here.
-func (d *entryDecoder) warnings() (texts []string) {
-	warn := func(t keyTally, text string) {
-		if t.count > 0 {
-			texts = append(texts, fmt.Sprintf("%s (%d of the keys, such as %q)", text, t.count, t.first))
-		}
-	}
-	warn(d.ephemeral, "leases and sessions do not move, so their keys stay until you delete them")
-	warn(d.valueless, "an entry without a value is loaded as an empty value")
-	warn(d.replaced, "Consul exports bytes that are not UTF-8 as U+FFFD, so check the names that contain this character")
-	warn(d.escaped, `if a key starts or ends with a slash, or has an empty, "." or ".." segment, write its slashes as %2F in URLs`)
-	return texts
+	return errors.New("the export has no entries; check its prefix, including any leading slash, and pass --prefix to etcdctl")
 }

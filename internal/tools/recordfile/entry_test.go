@@ -2,9 +2,7 @@ package recordfile_test
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"strings"
 	"testing"
@@ -30,7 +28,7 @@ func etcdResponse(entries, end string) string {
 }
 
 func TestConsulExports(t *testing.T) {
-	expectRecords(t, "[]", fromConsul)
+	expectRefusal(t, "[]", fromConsul, "no entries; check its prefix and its token")
 	expectRecords(t, "[\n\t"+consulEntry+",\n"+consulAPIEntry+"]", fromConsul, "a/b=green", "dir/=")
 	expectRecords(t, consulEntry+"\n"+`{"key":"e","value":"","namespace":"default"}`, fromConsul, "a/b=green", "e=")
 
@@ -60,7 +58,7 @@ func TestConsulNamespacesAreNotMerged(t *testing.T) {
 }
 
 func TestEtcdExports(t *testing.T) {
-	expectRecords(t, "{"+etcdHeader+"}", fromEtcd)
+	expectRefusal(t, "{"+etcdHeader+"}", fromEtcd, "no entries; check its prefix")
 	expectRecords(t, etcdResponse(etcdEmptyEntry+","+etcdEntry, `"count":"2"`), fromEtcd, "/e=", "a/b=green")
 	expectRecords(t, `{"key":"Yv8=","value":"AP8="}`, fromEtcd, "b\xff=\x00\xff")
 	expectRecords(t, `[{"key":"L2U=","value":""}]`, fromEtcd, "/e=")
@@ -96,47 +94,27 @@ func TestEntriesKeepTheirBytes(t *testing.T) {
 	}
 }
 
-func TestEntriesReportWhatDoesNotMove(t *testing.T) {
+func TestEntriesKeepTheirAttributes(t *testing.T) {
 	type meta = map[string]string
-	firstPage := etcdResponse(etcdEntry, `"more":true,"count":2`)
-	for _, tc := range []struct {
-		opts recordfile.Options
-		in   string
-		meta meta
-		want string // part of the warnings or the fatal error; empty if there must be neither
-	}{
-		{fromConsul, consulEntry, nil, ""},
-		{fromConsul, `{"key":"k","value":"","flags":18446744073709551615}`, meta{"consul-flags": "18446744073709551615"}, ""},
-		{fromConsul, `{"key":"k","value":"","namespace":"n","partition":"p"}`, meta{"consul-namespace": "n", "consul-partition": "p"}, ""},
-		{fromConsul, `{"Key":"k","Value":"","Session":"s"}`, meta{"consul-session": "s"}, "until you delete them"},
-		{fromConsul, `{"key":"b\ufffd","value":""}`, nil, "U+FFFD"},
-		{fromConsul, consulAPIEntry, nil, `%2F in URLs (1 of the keys, such as "dir/")`},
-		{fromEtcd, `{"key":"YS9i","value":"","lease":7587899943684010252}`, meta{"etcd-lease": "7587899943684010252"}, "until you delete them"},
-		{fromEtcd, etcdEntry + "\n" + etcdEmptyEntry, nil, "as an empty value"},
-		{fromEtcd, firstPage + etcdResponse(etcdEntry, `"count":1`), nil, ""},
-		{fromEtcd, firstPage + "{" + etcdHeader + "}", nil, "do not add up"},
-		{fromEtcd, firstPage, nil, `error: the last response has "more":true`},
+	for in, want := range map[string]meta{
+		consulEntry: nil,
+		`{"key":"k","value":"","flags":18446744073709551615}`:    {"consul-flags": "18446744073709551615"},
+		`{"key":"k","value":"","namespace":"n","partition":"p"}`: {"consul-namespace": "n", "consul-partition": "p"},
 	} {
-		r, err := recordfile.NewReader(strings.NewReader(tc.in), tc.opts)
-		if err != nil {
-			t.Fatal(err)
-		}
-		first, err := r.Next()
-		if err != nil || !maps.Equal(first.Values[0].Meta, tc.meta) {
-			t.Errorf("%s: %+v, %v", tc.in, first, err)
-		}
-
-		for err == nil {
-			_, err = r.Next()
-		}
-		got := strings.Join(r.Warnings(), "\n")
-		if !errors.Is(err, io.EOF) {
-			got += "error: " + err.Error()
-		}
-		if !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", tc.in, got, tc.want)
+		found, _, _, err := readAll(strings.NewReader(in), fromConsul)
+		if err != nil || len(found) != 1 || !maps.Equal(found[0].Values[0].Meta, want) {
+			t.Errorf("%s: %+v, %v", in, found, err)
 		}
 	}
+}
+
+func TestEntriesThatWouldChangeAreRefused(t *testing.T) {
+	expectRefusal(t, `{"Key":"k","Value":"","Session":"s"}`, fromConsul, "a session holds the key")
+	expectRefusal(t, `{"key":"b\ufffd","value":""}`, fromConsul, "U+FFFD")
+	expectRefusal(t, `{"key":"YS9i","value":"","lease":7587899943684010252}`, fromEtcd, "the key has a lease")
+
+	expectRecords(t, `{"Key":"k","Value":"","Session":""}`, fromConsul, "k=")
+	expectRecords(t, `{"key":"YS9i","value":"","lease":"0"}`, fromEtcd, "a/b=")
 }
 
 func TestEntriesAreStreamed(t *testing.T) {

@@ -17,8 +17,8 @@ var etcdFields = []string{"key", "value", "lease", "create_revision", "mod_revis
 var (
 	errEtcdKeysOnly = errors.New("the entries have no values, so nothing was loaded; export them without --keys-only, " +
 		`or, if the values really are empty, load the output of jq '.kvs[].value //= ""'`)
-	errEtcdHasMore = errors.New(`the last response has "more":true, so etcd has keys that the input lacks; ` +
-		"export them without --limit, or append the remaining pages")
+	errEtcdLease = errors.New("the key has a lease, but would never expire here; " +
+		"to store such keys permanently, load the output of jq 'del(.kvs[].lease)', or else remove them from the export")
 )
 
 // decodeEtcd converts an entry of etcd, whose key and value are both base64.
@@ -38,7 +38,7 @@ func (d *entryDecoder) decodeEtcd(text []byte) (rec Record, err error) {
 	rec.Key = string(key)
 
 	if raw := fields["value"]; raw == nil || string(raw) == "null" {
-		d.valueless.add(rec.Key)
+		d.hasValueless = true
 	} else {
 		d.hasValue = true
 	}
@@ -46,8 +46,8 @@ func (d *entryDecoder) decodeEtcd(text []byte) (rec Record, err error) {
 	if err != nil {
 		return rec, err
 	}
-	if keepAsMetadata(&value, "etcd-lease", fields["lease"]) {
-		d.ephemeral.add(rec.Key)
+	if isSet(fields["lease"]) {
+		return rec, errEtcdLease
 	}
 
 	rec.Values = []client.Value{value}
@@ -69,16 +69,13 @@ func (r *Reader) refuseKeysOnly() error {
 		}
 
 		r.lookahead = append(r.lookahead, result{record, err})
-		if r.entries.hasValue {
+		if r.opts.entries.hasValue {
 			return nil
 		}
 		size += len(record.Key)
-		for _, v := range record.Values {
-			size += len(v.Meta["etcd-lease"])
-		}
 	}
 
-	if r.entries.valueless.count > 0 {
+	if r.opts.entries.hasValueless {
 		return errEtcdKeysOnly
 	}
 	return nil
@@ -90,6 +87,7 @@ type etcdPages struct {
 	more      bool // a limit has cut the last response short
 	remaining int  // number of keys that the last response has left out
 	hasGap    bool // a response did not count the keys that its predecessor had left out
+	omitted   int  // number of keys that responses without "more" have counted, but do not have
 }
 
 // add checks a response, given as valid JSON without its entries. total is the number of entries in the input so far.
@@ -121,7 +119,7 @@ func (p *etcdPages) add(envelope []byte, total int) error {
 
 	entries := total - p.entries
 	if count > entries && !more {
-		return fmt.Errorf("the response has only %d of the %d keys that it counts, as with --count-only or a filter", entries, count)
+		p.omitted += count - entries
 	}
 
 	if p.more && count != p.remaining {
@@ -131,4 +129,20 @@ func (p *etcdPages) add(envelope []byte, total int) error {
 	p.more = more
 	p.remaining = count - entries
 	return nil
+}
+
+// describeGaps describes the keys that etcd has counted, but that the responses lack.
+func (p *etcdPages) describeGaps() (texts []string) {
+	if p.omitted > 0 {
+		texts = append(texts, fmt.Sprintf("it has only %d of the %d keys that it counts, as with --count-only or a filter; "+
+			"export the keys again", p.entries, p.entries+p.omitted))
+	}
+	if p.hasGap {
+		texts = append(texts, "the counts of the pages do not add up, so keys may be missing; export all pages with the same --rev")
+	}
+	if p.more {
+		texts = append(texts, `the last response has "more":true, so etcd has further keys; `+
+			"export them without --limit, or append the remaining pages")
+	}
+	return texts
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"cartwheel/internal/base/shellword"
@@ -14,6 +15,10 @@ import (
 
 const (
 	metaPrefix = "meta."
+	// unnamedPrefix and a column's number from 1 form the name of a column whose header cell is empty.
+	unnamedPrefix = "unnamed_"
+	// headerPadding holds the characters that are removed around the name of a column.
+	headerPadding = whitespace + "\u00a0"
 	// maxHeaderSearchLines is the number of lines that are searched for the header, which may
 	// follow a title and empty lines.
 	maxHeaderSearchLines = 10
@@ -57,7 +62,7 @@ func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser
 		t, err := parseHeader(line, seps, opts)
 		if err == nil {
 			t.lines, t.transcoded = l, transcoded
-			t.doubts = quoteDoubts{quotedHeader: t.hasTSVQuotes}
+			t.doubtsQuotes = !opts.CSVQuotes && !t.hasTSVQuotes
 			return t, nil
 		}
 		if len(t.header) == 0 && strings.Contains(text, "\t") && strings.Contains(text, `"`) {
@@ -68,7 +73,7 @@ func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser
 			err = fmt.Errorf("%w; %s, or add a header line above the data", err, t.suggestKey(rows))
 		}
 		firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", l.number, err))
-		if len(t.namedColumns()) > 1 || len(t.ends) == maxFields {
+		if t.countNamedColumns() > 1 || len(t.ends) == maxFields {
 			break // a line with several columns is a bad header and not a title
 		}
 	}
@@ -93,7 +98,7 @@ func parseHeader(line []byte, seps []byte, opts *Options) (best *tableParser, er
 		}
 		if recordErr == nil {
 			for i := range t.ends {
-				t.header = append(t.header, strings.Trim(string(t.cell(i)), whitespace+"\u00a0"))
+				t.header = append(t.header, strings.Trim(string(t.cell(i)), headerPadding))
 			}
 			for n := len(t.header); n > 0 && t.header[n-1] == ""; n-- { // drop the empty columns of trailing separators
 				t.header = t.header[:n-1]
@@ -114,7 +119,7 @@ func (t *tableParser) hasKey() bool { return len(t.keyColumns) > 0 }
 
 // findColumn returns the index of the column that a flag names, or -1.
 func (t *tableParser) findColumn(name string) int {
-	return slices.IndexFunc(t.header, func(column string) bool { return column != "" && strings.EqualFold(column, strings.TrimSpace(name)) })
+	return slices.IndexFunc(t.columnNames(), func(column string) bool { return strings.EqualFold(column, strings.TrimSpace(name)) })
 }
 
 // findKeyColumns returns the indices of the columns that form the key, or nil if one of those columns is missing.
@@ -131,36 +136,50 @@ func (t *tableParser) findKeyColumns() (indices []int) {
 	return indices
 }
 
-// namedColumns returns the non-empty column names.
-func (t *tableParser) namedColumns() []string {
-	return slices.DeleteFunc(slices.Clone(t.header), func(name string) bool { return name == "" })
+// columnName returns the name of column i in flags and in stored objects.
+func (t *tableParser) columnName(i int) string {
+	if t.header[i] == "" {
+		return unnamedPrefix + strconv.Itoa(i+1)
+	}
+	return t.header[i]
+}
+
+func (t *tableParser) columnNames() []string {
+	names := make([]string, len(t.header))
+	for i := range names {
+		names[i] = t.columnName(i)
+	}
+	return names
+}
+
+// countNamedColumns returns the number of header cells that are not empty.
+func (t *tableParser) countNamedColumns() int {
+	return len(slices.DeleteFunc(slices.Clone(t.header), func(name string) bool { return name == "" }))
 }
 
 // classifyColumns derives the kind of each column from its name. It returns an error if the key or
-// the value column is missing, or if a name occurs twice.
+// the value column is missing, if a name occurs twice, or if a named column would be lost.
 func (t *tableParser) classifyColumns() error {
 	t.kinds = make([]columnKind, len(t.header))
-	for i, name := range t.header {
-		if name != "" {
-			t.kinds[i] = t.opts.classifyColumn(name)
-		}
+	for i := range t.header {
+		t.kinds[i] = t.opts.classifyColumn(t.columnName(i))
 	}
 	t.keyColumns = t.findKeyColumns()
 	switch {
 	case !t.hasKey():
 		return t.missingKeyError()
 	case t.opts.Value != "" && !t.hasColumn(valueColumn):
-		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, formatNames(t.namedColumns()))
+		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, formatNames(t.columnNames()))
 	}
 	for _, name := range t.opts.Numbers {
 		i := t.findColumn(name)
 		if i < 0 {
-			return fmt.Errorf("the column %q given by --numbers does not exist; the columns are %s", name, formatNames(t.namedColumns()))
+			return fmt.Errorf("the column %q given by --numbers does not exist; the columns are %s", name, formatNames(t.columnNames()))
 		}
 		t.kinds[i] = numberColumn
 	}
 	numbers := map[string]int{}
-	for i, name := range t.header {
+	for i, name := range t.columnNames() {
 		if t.kinds[i] == ignoredColumn {
 			continue
 		}
@@ -170,11 +189,19 @@ func (t *tableParser) classifyColumns() error {
 		}
 		numbers[folded] = i + 1
 	}
-	if t.opts.Columns || t.hasColumn(valueColumn) || t.hasColumn(base64Column) {
-		return nil
-	}
+	return t.checkValueColumns()
+}
+
+// checkValueColumns returns an error unless the header and the options say which columns form the value.
+func (t *tableParser) checkValueColumns() error {
+	hasValue := t.hasColumn(valueColumn) || t.hasColumn(base64Column)
 	others := t.ignoredColumns()
-	if len(others) == 0 {
+	switch {
+	case t.opts.Columns, t.opts.Value != "", hasValue && len(others) == 0:
+		return nil
+	case hasValue:
+		return fmt.Errorf("a record has no place for the columns %s; %s", formatNames(others), t.extraColumnsAdvice())
+	case len(others) == 0:
 		return errors.New(`the table has a key column but no value column; add a column named "value"`)
 	}
 	return fmt.Errorf(`there is no "value" column, only %s; `+
@@ -182,7 +209,15 @@ func (t *tableParser) classifyColumns() error {
 		"or use --value COLUMN to store one column and ignore the others", formatNames(others))
 }
 
-// ignoredColumns returns the names of the columns that are not stored.
+// extraColumnsAdvice says how to load a table that has other columns beside its key and its value.
+func (t *tableParser) extraColumnsAdvice() string {
+	if t.hasColumn(base64Column) {
+		return "use --columns to store all columns as a JSON object, or remove the other columns"
+	}
+	return "use --columns to store all columns as a JSON object, or --value value to store that column and ignore the others"
+}
+
+// ignoredColumns returns the named columns that are not stored.
 func (t *tableParser) ignoredColumns() (names []string) {
 	for i, kind := range t.kinds {
 		if kind == ignoredColumn && t.header[i] != "" && !slices.Contains(t.keyColumns, i) {
@@ -194,7 +229,7 @@ func (t *tableParser) ignoredColumns() (names []string) {
 
 // missingKeyError returns the error for a header without a key column.
 func (t *tableParser) missingKeyError() error {
-	named := t.namedColumns()
+	named := t.columnNames()
 	switch {
 	case t.opts.Key != "":
 		return fmt.Errorf("the column %q given by --key does not exist; the columns are %s", t.opts.Key, formatNames(named))
@@ -231,8 +266,8 @@ func (t *tableParser) suggestKey(rows []byte) string {
 			seen[c] = true
 		}
 	}
-	for i, name := range t.header {
-		if name != "" && !unsuitable[i] {
+	for i, name := range t.columnNames() {
+		if !unsuitable[i] {
 			return "choose the key column, for example with --key " + shellQuote(name)
 		}
 	}

@@ -1,9 +1,7 @@
 package recordfile
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
 	"unicode/utf8"
 )
@@ -12,21 +10,15 @@ import (
 // a record: an error line if it has failed, or a torn line if it was killed.
 
 const (
-	incompleteText   = "the export is incomplete: "
-	incompletePrefix = `{"error":"` + incompleteText
+	incompleteText = "the export is incomplete: "
 	// maxAtomicWrite is the size up to which Linux writes to a pipe either everything or nothing.
 	maxAtomicWrite = 4096
 )
 
-var errIncompleteExport = errors.New("this line says that the export is incomplete; " +
-	"export again, or delete the line if you have resumed the export after it")
-
-// WriteError writes a line that says why the export is incomplete. A Reader rejects that line.
+// WriteError writes a line that says why the export is incomplete. A Reader then ends with [ErrIncomplete].
 func (w *Writer) WriteError(reason error) error {
 	return json.NewEncoder(w.out).Encode(map[string]string{"error": incompleteText + reason.Error()})
 }
-
-func isErrorLine(line []byte) bool { return bytes.HasPrefix(line, []byte(incompletePrefix)) }
 
 // Buffer buffers the lines of a Writer. Until Flush is called, its output never ends with a whole record, so the output
 // of a killed process cannot look complete.

@@ -253,7 +253,7 @@ func (u decompressor) explainError(err error) error {
 	case u.source.err != nil:
 		return u.source.err
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the " + u.kind + " data is truncated; copy or download the file again")
+		return incompletef("the %s data is truncated; copy or download the file again", u.kind)
 	case errors.Is(err, gzip.ErrHeader):
 		return errors.New("the gzip data is followed by other data; unpack the file with gzip first")
 	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch):

@@ -7,6 +7,9 @@ import (
 	"io"
 )
 
+// errNoRecord tells a [Reader] that a JSON object is a message about the input, and neither a valid nor an invalid record.
+var errNoRecord = errors.New("the object is not a record")
+
 // jsonLinesParser parses one JSON object per line.
 type jsonLinesParser struct {
 	*lineReader
@@ -31,12 +34,15 @@ func (j *jsonLinesParser) nextRecord() (Record, error) {
 }
 
 // parseRecord checks the encoding of a JSON object's text and parses it into a record at the given
-// position. transcoded is as in checkText. Any error is an [*Error].
+// position. transcoded is as in checkText. Any error is an [*Error] or errNoRecord.
 func (o *Options) parseRecord(text []byte, at Position, transcoded bool) (Record, error) {
 	err := checkText(text, transcoded)
 	var rec Record
 	if err == nil {
 		rec, err = o.parseObject(text)
+	}
+	if errors.Is(err, errNoKey) && o.gaps.observeFailedExport(bytes.TrimSpace(text), at) {
+		return Record{}, errNoRecord
 	}
 	if err != nil {
 		return Record{}, newError(at, rec.Key, err)
@@ -65,7 +71,7 @@ func (j *jsonStreamParser) nextRecord() (Record, error) {
 	tooLong, err := j.readObject()
 	switch {
 	case errors.Is(err, io.EOF):
-		return Record{}, fmt.Errorf("%v is not closed: the file is truncated, or a bracket or quote is missing", at)
+		return Record{}, incompletef("%v is not closed: the file is truncated, or a bracket or quote is missing", at)
 	case errors.Is(err, errEndless):
 		return Record{}, fmt.Errorf("%v: %w", at, err)
 	case err != nil:
@@ -83,7 +89,7 @@ func (j *jsonStreamParser) skipToObject() error {
 		c, err := j.text.ReadByte()
 		switch {
 		case errors.Is(err, io.EOF) && j.inArray:
-			return fmt.Errorf("the JSON array is not closed after object %d (line %d), so the file is truncated; "+
+			return incompletef("the JSON array is not closed after object %d (line %d), so the file is truncated; "+
 				"copy or download it again", j.count, j.line)
 		case err != nil:
 			return err

@@ -63,23 +63,20 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if !jsonsyntax.IsValid(text) {
 		return rec, explainSyntaxError(text)
 	}
-	if isErrorLine(text) {
-		return rec, errIncompleteExport
-	}
 	if o.entries != nil {
 		return o.entries.decode(text)
 	}
 	if o.From != "" {
 		return o.parseDocument(text)
 	}
+	storesAll, fieldErr := o.storesAllFields(text) // fieldErr is the first error that is not about the key.
 	var (
-		d        valueBuilder
-		columns  = objectBuilder{} // the value for --columns
-		typed    typedFields
-		seen     nameSet
-		count    fieldCount
-		keyName  string // the name of the key field, as the record spells it
-		fieldErr error  // the first error in a field other than the key
+		d       valueBuilder
+		columns = objectBuilder{} // the value for --columns
+		typed   typedFields
+		seen    nameSet
+		count   fieldCount
+		keyName string // the name of the key field, as the record spells it
 	)
 	err = eachField(text, func(name string, raw []byte) (err error) {
 		if err := count.add(1); err != nil {
@@ -91,12 +88,12 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 		case matchesField(name, o.Key, "key"):
 			keyName = name
 			rec.Key, err = parseKey(name, raw)
-		case !o.Columns && strings.EqualFold(name, "key_base64"):
+		case !storesAll && strings.EqualFold(name, "key_base64"):
 			var key []byte
 			err = decodeBase64Field(name, raw, &key)
 			keyName, rec.Key = name, string(key)
 		case fieldErr != nil: // After an error, keep looking only for the key.
-		case o.Columns:
+		case storesAll:
 			fieldErr = columns.addJSON(name, raw)
 		case o.Value == "" && strings.EqualFold(name, "datatype"):
 			fieldErr = decodeField(name, raw, &typed.dataType)
@@ -117,7 +114,7 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 		return rec, o.missingKeyError(keyName, text)
 	case fieldErr != nil:
 		return rec, fieldErr
-	case o.Columns:
+	case storesAll:
 		rec.Values = []client.Value{columns.build()}
 	case typed.dataType != "" || typed.sketch != nil:
 		rec.Typed, err = typed.build(&rec, &d)

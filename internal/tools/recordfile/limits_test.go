@@ -90,7 +90,7 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 		}
 	}
 	for _, first := range []string{"PAR1", "BZh", "<TICKER>"} {
-		if found, _, _, err := readAll(strings.NewReader(first+",key,value\n1,k,v\n"), recordfile.Options{}); len(found) != 1 {
+		if found, _, _, err := readAll(strings.NewReader(first+",key,value\n1,k,v\n"), recordfile.Options{Columns: true}); len(found) != 1 {
 			t.Errorf("a table whose first column is %s: %v", first, err)
 		}
 	}
@@ -181,7 +181,7 @@ func TestInvalidRecordNeedsLittleMemory(t *testing.T) {
 }
 
 func TestSmallValueDoesNotKeepItsRow(t *testing.T) {
-	r, err := recordfile.NewReader(strings.NewReader("key,value,other\n"+strings.Repeat("k,v,"+strings.Repeat("x", 1<<18)+"\n", 40)), recordfile.Options{})
+	r, err := recordfile.NewReader(strings.NewReader("key,value,other\n"+strings.Repeat("k,v,"+strings.Repeat("x", 1<<18)+"\n", 40)), recordfile.Options{Value: "value"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package recordfile_test
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,27 +9,19 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// readRows returns the valid records of a table as lines of unquoted TSV, and the reader's warnings.
-func readRows(t *testing.T, file string, opts recordfile.Options) (rows, warnings string) {
-	t.Helper()
-	r, err := recordfile.NewReader(strings.NewReader(file), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for {
-		record, err := r.Next()
-		if _, isInvalid := errors.AsType[*recordfile.Error](err); isInvalid {
-			continue
-		}
-		if err != nil {
-			return rows, strings.Join(r.Warnings(), "\n")
-		}
+// readRows returns the valid records of a table as lines of unquoted TSV, and all errors.
+func readRows(file string, opts recordfile.Options) (rows, problems string) {
+	found, errs, _, err := readAll(strings.NewReader(file), opts)
+	for _, record := range found {
 		rows += fmt.Sprintf("%s\t%s\n", record.Key, record.Values[0].Body)
 	}
+	if err != nil {
+		errs = append(errs, err.Error())
+	}
+	return rows, strings.Join(errs, "\n")
 }
 
-func TestLiteralQuotesLoadWholeOrAreNamed(t *testing.T) {
+func TestLiteralQuotesLoadWholeOrFail(t *testing.T) {
 	cells := []string{`x`, `"x`, `x"`, `"x"`, `"x" y`, `x "y" z`, `"`}
 	for _, key := range cells {
 		for _, first := range cells {
@@ -38,30 +29,33 @@ func TestLiteralQuotesLoadWholeOrAreNamed(t *testing.T) {
 				want := key + "\t" + first + "\nb\t2\nc\t" + last + "\n"
 				file := "key\tvalue\n" + want
 
-				rows, warnings := readRows(t, file, recordfile.Options{LiteralQuotes: true})
-				if rows != want || warnings != "" {
-					t.Errorf("%q with literal quotes: got %q and the warnings %q", file, rows, warnings)
+				rows, problems := readRows(file, recordfile.Options{LiteralQuotes: true})
+				if rows != want || problems != "" {
+					t.Errorf("%q with literal quotes: got %q and the errors %q", file, rows, problems)
 				}
 
-				_, warnings = readRows(t, file, recordfile.Options{})
-				if strings.Contains(warnings, "--literal-quotes") != strings.Contains(file, `"`) {
-					t.Errorf("%q: the warnings are %q", file, warnings)
+				rows, problems = readRows(file, recordfile.Options{})
+				if strings.Contains(problems, "--literal-quotes") != strings.Contains(file, `"`) {
+					t.Errorf("%q: the errors are %q", file, problems)
+				}
+				for row := range strings.Lines(rows) {
+					if !slices.Contains(slices.Collect(strings.Lines(want)), row) {
+						t.Errorf("%q: the row %q was misread", file, row)
+					}
 				}
 			}
 		}
 	}
 }
 
-func TestCorrectQuotingGetsNoWarning(t *testing.T) {
-	for _, file := range []string{
-		formatTable("key,value", "\t", "\n", false),
-		formatTable(`"key","value"`, "\t", "\r\n", true),
-		formatTable("key,value", ",", "\n", true),
-	} {
-		if _, warnings := readRows(t, file, recordfile.Options{}); warnings != "" {
-			t.Errorf("%q: %s", file, warnings)
-		}
-	}
+func TestQuotingOfCSVInTSV(t *testing.T) {
+	const doubtful = "a\t\"x\"\nb\t\"1\t2\n3\"\n"
+	expectRecords(t, "key\tvalue\n"+doubtful, recordfile.Options{CSVQuotes: true}, "a=x", "b=1\t2\n3")
+	expectRecords(t, "\"key\"\t\"value\"\n"+doubtful, recordfile.Options{}, "a=x", "b=1\t2\n3")
+	expectRefusal(t, "key\tvalue\n"+doubtful, recordfile.Options{}, "--literal-quotes=false")
+
+	const spreadsheet = "key\tvalue\r\na\t\"Meier, Anna\"\r\nb\t\"x;y\"\r\nc\t\"1\n2\"\r\nd\t\"5\"\"\"\r\n"
+	expectRecords(t, spreadsheet, recordfile.Options{}, "a=Meier, Anna", "b=x;y", "c=1\n2", `d=5"`)
 }
 
 func TestLiteralQuotesInTheHeader(t *testing.T) {
@@ -71,7 +65,7 @@ func TestLiteralQuotesInTheHeader(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 
-	rows, _ := readRows(t, file, recordfile.Options{Columns: true, LiteralQuotes: true})
+	rows, _ := readRows(file, recordfile.Options{Columns: true, LiteralQuotes: true})
 	if want := "a\t" + `{"size in \"":"5"}` + "\n"; rows != want {
 		t.Errorf("got %q, want %q", rows, want)
 	}

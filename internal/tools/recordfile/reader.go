@@ -2,6 +2,7 @@ package recordfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"strings"
@@ -13,6 +14,7 @@ import (
 type Options struct {
 	// Key is the column or JSON field with the key (default "key", or "_id" with From). Unless a field has
 	// that very name, Key can also be a JSON Pointer or a comma-separated list, whose fields stay in the value.
+	// With Key, JSON objects that have no field for a value are read as with Columns.
 	Key string
 	// Value is the column or JSON field with the value (default "value"). If it is set, unknown
 	// fields are ignored.
@@ -25,11 +27,15 @@ type Options struct {
 	Decimal string
 	// LiteralQuotes says that a table has no quoted fields, so that quotation marks are ordinary text.
 	LiteralQuotes bool
+	// CSVQuotes confirms that a TSV file quotes its fields like CSV. Otherwise a row with doubtful quotation marks is invalid.
+	CSVQuotes bool
 	// From is the database that exported the file, if any. Value and Columns then have no effect, and neither has Key for a
 	// key-value store.
 	From Database
 
 	entries *entryDecoder // set by NewReader if From is a key-value store
+	objects objectKind
+	gaps    gaps
 }
 
 // Reader reads the records of one file. It is not safe for concurrent use. It starts no goroutines
@@ -40,11 +46,10 @@ type Reader struct {
 	parser     parser
 	formatName string
 	suggestion *Suggestion
-	entries    *entryDecoder // nil unless the input comes from a key-value store
+	opts       *Options // shared with the parser
 
 	lookahead  []result // results that NewReader has read and Next has not returned yet
 	hasResults bool     // Next has returned something other than io.EOF
-	isAtEnd    bool     // Next has returned io.EOF
 }
 
 // result is the outcome of reading one record.
@@ -59,7 +64,7 @@ type parser interface {
 	hasBufferedRecord() bool
 }
 
-func (t *tableParser) hasBufferedRecord() bool { return t.lines.hasBufferedRecord() }
+func (t *tableParser) hasBufferedRecord() bool { return t.ahead != nil || t.lines.hasBufferedRecord() }
 
 // NewReader detects the compression, encoding and format of in, so it blocks until the start of the
 // input has arrived. It returns an error if the input as a whole is unusable.
@@ -82,7 +87,7 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 
 // detectFormat returns a reader with the parser that suits the start of the input.
 func detectFormat(in io.Reader, opts Options) (*Reader, error) {
-	r := &Reader{source: &sourceReader{r: in}, entries: opts.entries}
+	r := &Reader{source: &sourceReader{r: in}, opts: &opts}
 	opts.Columns = opts.Columns || len(opts.Numbers) > 0
 	var err error
 	if r.text, err = newTextReader(r.source, opts.Encoding); err != nil {
@@ -106,6 +111,10 @@ func detectFormat(in io.Reader, opts Options) (*Reader, error) {
 	if isJSON {
 		object = readOutline(r.text, &opts)
 		r.suggestion = object.suggestOptions(r.text.bufferedBytes(), &opts)
+	}
+	namesOnlyKey := opts.Key != "" && opts.Value == "" && !opts.Columns
+	if namesOnlyKey && r.suggestion == nil { // The documents of another database may need a conversion.
+		opts.objects = undecidedObjects
 	}
 	l := &lineReader{r: r.text.Reader, number: blank}
 	switch {
@@ -208,12 +217,18 @@ func hasLaterJSONLine(text []byte) bool {
 	return found && jsonsyntax.IsValid(append([]byte("{"), line...))
 }
 
-// Next returns the next record, or io.EOF at the end of the input. It returns an [*Error] for an
-// invalid record, after which it can be called again. Any other error is fatal.
+// Next returns the next record, or io.EOF at the end of a complete input. It returns an [*Error] for an
+// invalid record, after which it can be called again. Any other error is fatal, including [ErrIncomplete].
 func (r *Reader) Next() (Record, error) {
 	record, err := r.nextResult()
-	r.isAtEnd = errors.Is(err, io.EOF)
-	r.hasResults = r.hasResults || !r.isAtEnd
+	for errors.Is(err, errNoRecord) {
+		record, err = r.nextResult()
+	}
+	if errors.Is(err, io.EOF) {
+		return Record{}, cmp.Or(r.checkComplete(), err)
+	}
+
+	r.hasResults = true
 	return record, err
 }
 
@@ -229,32 +244,6 @@ func (r *Reader) nextResult() (Record, error) {
 
 // Suggestion returns the options that suit the input better than the reader's options, or nil.
 func (r *Reader) Suggestion() *Suggestion { return r.suggestion }
-
-// Warnings describes the data that a database has left out of the input, that behaves differently here,
-// or that is probably not a record or was misread.
-// Call it after the last record.
-func (r *Reader) Warnings() (texts []string) {
-	if p, ok := r.parser.(*responseParser); ok {
-		texts = p.warnings()
-	}
-	if r.entries != nil {
-		texts = append(texts, r.entries.warnings()...)
-	}
-	if t, ok := r.parser.(*tableParser); ok {
-		texts = append(texts, t.doubts.warnings()...)
-	}
-	if !r.isAtEnd {
-		return texts
-	}
-
-	if r.entries != nil && !r.hasResults {
-		texts = append(texts, r.entries.emptyExportWarning())
-	}
-	if t, ok := r.parser.(*tableParser); ok && t.totals.warning != "" {
-		texts = append(texts, t.totals.warning)
-	}
-	return texts
-}
 
 // Ready reports whether Next would probably return without waiting for input.
 func (r *Reader) Ready() bool { return len(r.lookahead) > 0 || r.parser.hasBufferedRecord() }
@@ -300,9 +289,6 @@ func (t *tableParser) describeFormat() string {
 	}
 	if out := t.ignoredColumns(); len(out) > 0 {
 		text += ", ignoring the columns " + formatNames(out)
-		if t.opts.Value == "" {
-			text += " (use --columns to store all columns as a JSON object)"
-		}
 	}
 	return text
 }

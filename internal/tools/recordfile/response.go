@@ -19,7 +19,6 @@ type responseParser struct {
 	scanner  scanner // has scanned the envelope
 	hasArray bool    // the current response has the array of records
 	last     []byte  // the envelope of the last complete response
-	stubs    int     // number of CouchDB documents whose attachments are not in the input
 	etcd     etcdPages
 }
 
@@ -28,10 +27,8 @@ func (p *responseParser) nextRecord() (Record, error) {
 		c, err := p.text.ReadByte()
 		switch {
 		case errors.Is(err, io.EOF) && len(p.envelope) > 0:
-			return Record{}, fmt.Errorf("the response is not closed after object %d (line %d), so the file is truncated; "+
+			return Record{}, incompletef("the response is not closed after object %d (line %d), so the file is truncated; "+
 				"copy or download it again", p.count, p.line)
-		case errors.Is(err, io.EOF) && p.etcd.more:
-			return Record{}, errEtcdHasMore
 		case err != nil:
 			return Record{}, err
 		case c == '\n':
@@ -54,11 +51,7 @@ func (p *responseParser) readRecord() (Record, error) {
 	if err := p.text.UnreadByte(); err != nil {
 		return Record{}, err
 	}
-	rec, err := p.jsonStreamParser.nextRecord()
-	if err == nil && p.opts.From == CouchDB && bytes.Contains(findChild(rec.Values[0].Body, "_attachments"), []byte(`"stub":true`)) {
-		p.stubs++
-	}
-	return rec, err
+	return p.jsonStreamParser.nextRecord()
 }
 
 // extendEnvelope adds a byte that belongs to no record, and checks the response if that byte is its last.
@@ -88,22 +81,15 @@ func (p *responseParser) extendEnvelope(c byte) error {
 	return nil
 }
 
-// warnings describes the data that the database has, but left out of its responses.
-func (p *responseParser) warnings() (texts []string) {
+// describeGaps describes the data that the database has, but left out of its responses.
+func (p *responseParser) describeGaps() (texts []string) {
 	for _, name := range []string{"NextToken", "LastEvaluatedKey"} {
 		if next := string(findChild(p.last, name)); next != "" && next != "null" && next != "{}" {
 			texts = append(texts, fmt.Sprintf("the scan ends with %s, so the table may have more items; load the remaining pages too", name))
 		}
 	}
 	if total, err := strconv.Atoi(string(findChild(p.last, "total_rows"))); err == nil && total > p.count {
-		texts = append(texts, fmt.Sprintf("the input has only %d of the database's %d rows; load the remaining rows too", p.count, total))
+		texts = append(texts, fmt.Sprintf("it has only %d of the database's %d rows; load the remaining rows too", p.count, total))
 	}
-	if p.etcd.hasGap {
-		texts = append(texts, "the counts of the pages do not add up, so keys may be missing; export all pages with the same --rev")
-	}
-	if p.stubs > 0 {
-		texts = append(texts, fmt.Sprintf("the input lacks the attachments of %d of its documents; "+
-			"to include them, request _all_docs?include_docs=true&attachments=true", p.stubs))
-	}
-	return texts
+	return append(texts, p.etcd.describeGaps()...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"cartwheel/client"
@@ -24,7 +25,7 @@ type tableParser struct {
 	spaced     bool
 	opts       *Options
 	transcoded bool
-	header     []string
+	header     []string // the names as the file has them, which may be empty
 	kinds      []columnKind
 	keyColumns []int // indices of the columns that form the key
 	// row holds the cells of the current row without quotes and separators, and ends holds the end
@@ -35,9 +36,11 @@ type tableParser struct {
 
 	// hasTSVQuotes says that the current row of a TSV file has quotation marks that were not taken as text.
 	hasTSVQuotes bool
+	// doubtsQuotes says that neither the options nor the header confirm that the file quotes its fields like CSV.
+	doubtsQuotes bool
 
 	totals totalsRow
-	doubts quoteDoubts
+	ahead  *result // the row that was read to find out whether its predecessor is the last row
 }
 
 // columnKind says how the cells of a column are used.
@@ -55,30 +58,69 @@ const (
 	numberColumn   // like fieldColumn, but stored as a number
 )
 
-func (t *tableParser) nextRecord() (Record, error) {
-	for {
-		at, recordErr, err := t.readRow()
-		if t.hasTSVQuotes && (err != nil || recordErr != nil || len(t.ends) < len(t.kinds)) {
-			t.doubts.observeInvalidRow(at.Line)
-		}
+var errRepeatedHeader = errors.New("the row repeats the header, as in files that were joined; delete the row, or load each file separately")
 
-		switch {
-		case err != nil:
-			return Record{}, err
-		case recordErr == nil && t.isBlankRow():
-			continue
-		}
-		t.totals.warning = ""
-		rec := Record{Position: at}
-		if recordErr == nil {
-			recordErr = t.fillRecord(&rec)
-		}
-		if recordErr != nil {
-			return Record{}, newError(at, rec.Key, recordErr)
-		}
-		t.totals.observe(&rec, t.cell(0))
+func (t *tableParser) nextRecord() (Record, error) {
+	current := t.ahead
+	if current == nil {
+		record, err := t.parseRow()
+		current = &result{record, err}
+	}
+	t.ahead = nil
+
+	mayBeTotals := current.err == nil && t.totals.observe(current.record.Key, t.cell(0))
+	if !mayBeTotals {
+		return current.record, current.err
+	}
+
+	record, err := t.parseRow()
+	t.ahead = &result{record, err}
+	if errors.Is(err, io.EOF) {
+		return Record{}, newError(current.record.Position, current.record.Key, errTotalsRow)
+	}
+	return current.record, nil
+}
+
+// parseRow converts the next row that is not blank to a record.
+func (t *tableParser) parseRow() (Record, error) {
+	at, recordErr, err := t.readRow()
+	for err == nil && recordErr == nil && t.isBlankRow() {
+		at, recordErr, err = t.readRow()
+	}
+	if err != nil {
+		return Record{}, t.adviseOnQuotes(err)
+	}
+
+	rec := Record{Position: at}
+	if recordErr == nil {
+		recordErr = t.fillRecord(&rec)
+	}
+	if recordErr == nil {
 		return rec, nil
 	}
+	if rec.Key == "" { // The row could not be split into its columns.
+		recordErr = t.adviseOnQuotes(recordErr)
+	}
+	return Record{}, newError(at, rec.Key, recordErr)
+}
+
+// adviseOnQuotes adds advice to an error of the current row, if the row may be valid without the quoting of CSV.
+func (t *tableParser) adviseOnQuotes(err error) error {
+	hasAdvice := errors.Is(err, errMergedRows) || errors.Is(err, errNeedlessQuotes)
+	if !t.hasTSVQuotes || hasAdvice {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, literalQuotesAdvice)
+}
+
+// repeatsHeader reports whether the current row, which has a cell for each column, has the names of the columns.
+func (t *tableParser) repeatsHeader() bool {
+	for i, name := range t.header {
+		if string(bytes.Trim(t.cell(i), headerPadding+"\uFEFF")) != name {
+			return false
+		}
+	}
+	return true
 }
 
 // readRow reads the next row into t.row and t.ends. recordErr means that only this row is invalid,
@@ -111,8 +153,8 @@ func (t *tableParser) readRow() (at Position, recordErr, err error) {
 		if hasQuotes && len(line) > 0 && line[0] == '"' {
 			start := len(t.row)
 			line, cellErr, err = t.readQuotedCell(line[1:], at)
-			if t.hasTSVQuotes {
-				t.doubts.observeQuotedCell(t.row[start:], at.Line)
+			if t.hasTSVQuotes && t.doubtsQuotes && cellErr == nil {
+				cellErr = checkQuotedCell(t.row[start:])
 			}
 		} else {
 			line, cellErr = t.readUnquotedCell(line)
@@ -217,7 +259,7 @@ func (t *tableParser) cell(i int) []byte {
 // isBlankRow reports whether the current row is an empty line or has only empty cells, like the
 // rows that spreadsheets leave at the end of a file.
 func (t *tableParser) isBlankRow() bool {
-	return len(t.row) == 0 || len(t.ends) == 1 && len(bytes.Trim(t.row, whitespace)) == 0
+	return len(t.row) == 0 || len(t.ends) == 1 && !t.hasTSVQuotes && len(bytes.Trim(t.row, whitespace)) == 0
 }
 
 // fillRecord sets the key and the value of rec from the current row. It fails if the row does not
@@ -235,6 +277,9 @@ func (t *tableParser) fillRecord(rec *Record) error {
 	}
 	if len(t.ends) < len(t.kinds) {
 		return errors.New("the row has fewer fields than the header has columns; it may be truncated")
+	}
+	if t.repeatsHeader() {
+		return errRepeatedHeader
 	}
 	parts := make([]string, 0, 2)
 	for _, i := range t.keyColumns {
@@ -256,9 +301,15 @@ func (t *tableParser) fillRecord(rec *Record) error {
 			if err != nil {
 				return fmt.Errorf("%s %w", t.columnLabel(i), err)
 			}
-			columns.addRaw(t.header[i], []byte(number))
+			columns.addRaw(t.columnName(i), []byte(number))
 		case fieldColumn:
-			columns.addText(t.header[i], cell)
+			if t.header[i] != "" || len(cell) > 0 { // An unnamed column may only be a margin of the table.
+				columns.addText(t.columnName(i), cell)
+			}
+		case ignoredColumn:
+			if len(cell) > 0 && t.opts.Value == "" && !slices.Contains(t.keyColumns, i) {
+				return fmt.Errorf("%s has text but no name; %s", t.columnLabel(i), t.extraColumnsAdvice())
+			}
 		default:
 			if err := d.setFromCell(kind, t.header[i], cell); recordErr == nil {
 				recordErr = err

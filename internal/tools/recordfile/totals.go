@@ -2,7 +2,7 @@ package recordfile
 
 import (
 	"bytes"
-	"fmt"
+	"errors"
 	"slices"
 )
 
@@ -10,26 +10,27 @@ import (
 // likely to be a real key.
 var totalLabels = [...]string{"Total", "Totals", "TOTAL", "TOTALS", "Grand Total", "Grand total", "GRAND TOTAL", "Total Result", "Sum", "SUM"}
 
-// totalsRow detects a last row that holds the sums of a table.
+var errTotalsRow = errors.New("the last row is named like a spreadsheet's row of sums; " +
+	"delete the row if it holds sums, or move it above another row if it is a record")
+
+// totalsRow detects a row that holds the sums of a table.
 type totalsRow struct {
 	hasRows bool
 	seen    [len(totalLabels)]bool // A label that several rows have is an ordinary value.
-	warning string                 // applies if no further row follows
 }
 
-// observe examines a valid row, whose label can be its key or its first cell.
-func (t *totalsRow) observe(rec *Record, firstCell []byte) {
+// observe examines a valid row, whose label can be its key or its first cell. It reports whether the row looks like sums,
+// provided that no further row follows.
+func (t *totalsRow) observe(key string, firstCell []byte) bool {
 	firstCell = bytes.Trim(firstCell, " :")
-	i := slices.IndexFunc(totalLabels[:], func(label string) bool { return label == rec.Key || label == string(firstCell) })
+	i := slices.IndexFunc(totalLabels[:], func(label string) bool { return label == key || label == string(firstCell) })
 	isFirstRow := !t.hasRows
 	t.hasRows = true
 	if i < 0 {
-		return
+		return false
 	}
 
-	if !isFirstRow && !t.seen[i] {
-		t.warning = fmt.Sprintf("%v: the last row is named %q, and was read as a record; if it holds a spreadsheet's sums, delete the key %q",
-			rec.Position, totalLabels[i], truncateName(rec.Key))
-	}
+	isNewLabel := !t.seen[i]
 	t.seen[i] = true
+	return isNewLabel && !isFirstRow
 }
