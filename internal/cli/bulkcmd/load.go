@@ -51,10 +51,13 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
   key,value                                                 a CSV header uses the same names
   k1,text
 
+With --key, JSON objects that have no "value" are stored as documents, as with --columns.
 The cells of a table are stored as text, unless --numbers names their columns. With --from, the
 output of mongoexport, a DynamoDB export or scan, or CouchDB's _all_docs is stored as plain JSON
 documents, which "cartwheel index add" can index. With --from consul or --from etcd, the output of
 "consul kv export" or "etcdctl get -w json" is decoded, and stored under the same keys.
+
+If the input shows that it is incomplete, its records are stored, and the exit code is 7.
 
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
@@ -85,6 +88,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Bulk-load records from a JSON, CSV or TSV file",
 		Long:  loadHelp,
 		Example: `  cartwheel load fruit fruit.jsonl
+  cartwheel load people people.jsonl --key id
   cartwheel load people people.csv.gz --key id --columns
   cartwheel load towns towns.csv --key id --numbers height,population
   cartwheel load orders scan.json --from dynamodb --key customer,date
@@ -101,6 +105,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			if l.RetryFor < 0 {
 				return exit.Usagef("--retry-for %v must not be negative", l.RetryFor)
 			}
+			format.CSVQuotes = cmd.Flags().Changed("literal-quotes") && !format.LiteralQuotes
 			if err := checkFormat(cmd, format); err != nil {
 				return err
 			}
@@ -158,7 +163,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
 	f.StringSliceVar(&format.Numbers, "numbers", nil, "comma-separated `columns` of a table to store as numbers; implies --columns")
 	f.StringVar(&format.Decimal, "decimal", "", "decimal separator for --numbers: point (1,234.5) or comma (1.234,5)")
-	f.BoolVar(&format.LiteralQuotes, "literal-quotes", false, "keep the quotation marks of a table as text, for a TSV file that does not quote its fields")
+	f.BoolVar(&format.LiteralQuotes, "literal-quotes", false, "keep the quotation marks of a table as text, for a TSV file that does not quote its fields; false confirms that it does")
 	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb, couchdb, consul or etcd")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings")
@@ -190,7 +195,10 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	if !info.Mode().IsRegular() {
-		return f, -1, nil
+		return struct {
+			io.Reader
+			io.Closer
+		}{cmdutil.NewInterruptibleReader(cmd.Context(), f), f}, -1, nil
 	}
 	return f, info.Size(), nil
 }
@@ -251,9 +259,6 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	if more > 0 {
 		output.Warn(stderr, "and %d more", more)
 	}
-	for _, warning := range in.Warnings() {
-		output.Warn(stderr, "%s", warning)
-	}
 	if s.Repeats.Count > 0 && s.Stored > 0 {
 		output.Warn(stderr, "%s", formatRepeats(s.Repeats, l.Replace))
 	}
@@ -277,6 +282,9 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted after %v, and earlier records may be missing too", s.Last)
+	case errors.Is(err, recordfile.ErrIncomplete) && s.Failed == 0:
+		output.Warn(stderr, "cartwheel: %s: %v%s", name, err, advice)
+		return exit.Code(exit.Partial)
 	case err != nil && s.Last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
