@@ -4,14 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/testkit/clitest"
 )
 
-func TestLoadSucceedsWithAdviceOnSlips(t *testing.T) {
+func TestLoadFailsWithAdviceOnSlips(t *testing.T) {
 	for _, row := range []struct{ in, flags, stored, advice string }{
-		{"key,value\na,1\nTotal,1\n,\n", "", "2", `line 3: the last row is named "Total"`},
-		{"name;id\na;1\nb;2\nGrand Total:;3", "--key id --columns", "3", `delete the key "3"`},
-		{"value,key\n1,a\n1,SUM\n", "", "2", `named "SUM"`},
+		{"key,value\na,1\nTotal,1\n,\n", "", "1", `line 3: key "Total": the last row is named`},
+		{"name;id\na;1\nb;2\nGrand Total:;3", "--key id --columns", "2", `key "3": the last row`},
+		{"value,key\n1,a\n1,SUM\n", "", "1", `key "SUM": the last row`},
 		{"key,value\na,1\nTotal,1\nb,2\n", "", "3", ""},
 		{"key,value\na,1\ntotal,1\n", "", "2", ""},
 		{"key,value\nTotal,1\n", "", "1", ""},
@@ -23,9 +24,13 @@ func TestLoadSucceedsWithAdviceOnSlips(t *testing.T) {
 	} {
 		clitest.StartFakeNode(t)
 		r := clitest.Run(t, row.in, strings.Fields("load b - "+row.flags)...)
-		hasAdvice := strings.Contains(r.Stderr, "the last row") || strings.Contains(r.Stderr, "no entries")
-		isStored := r.Code == 0 && strings.HasPrefix(r.Stdout, "stored "+row.stored+", failed 0")
-		if !isStored || hasAdvice != (row.advice != "") || !strings.Contains(r.Stderr, row.advice) {
+		want := exit.OK
+		if row.advice != "" {
+			want = exit.Failed
+		}
+
+		isStored := strings.HasPrefix(r.Stdout, "stored "+row.stored+", ")
+		if r.Code != want || !isStored || !strings.Contains(r.Stderr, row.advice) {
 			t.Errorf("%q: %+v", row.in, r)
 		}
 	}

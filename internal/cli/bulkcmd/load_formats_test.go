@@ -161,9 +161,14 @@ func TestLoadTSVWithLiteralQuotes(t *testing.T) {
 	const file = "key\tvalue\na\t\"open\nb\t2\nc\t5\"\nd\t4\n"
 
 	got := clitest.Run(t, file, "load", "merged", "-")
-	namesCause := strings.Contains(got.Stderr, "line 2: a quotation mark starts a field with tabs and line breaks")
-	if got.Code != exit.OK || !namesCause || !strings.Contains(got.Stderr, "--literal-quotes") {
+	namesCause := strings.Contains(got.Stderr, "lines 2 to 4: a quotation mark starts a field with tabs and line breaks")
+	if got.Code != exit.Failed || !namesCause || len(f.Values("/buckets/merged/keys/a")) > 0 {
 		t.Errorf("without the flag: %+v", got)
+	}
+
+	got = clitest.Run(t, file, "load", "quoted", "-", "--literal-quotes=false")
+	if got.Code != exit.OK || !slices.Equal(f.Values("/buckets/quoted/keys/a"), []string{"open\nb\t2\nc\t5"}) {
+		t.Errorf("with confirmed quoting: %+v", got)
 	}
 
 	got = clitest.Run(t, file, "load", "b", "-", "--literal-quotes")
@@ -173,4 +178,20 @@ func TestLoadTSVWithLiteralQuotes(t *testing.T) {
 	}
 
 	clitest.Run(t, "[]", "load", "b", "-", "--literal-quotes").Expect(t, "JSON", exit.Failed, "", "applies only to CSV and TSV")
+}
+
+func TestLoadOfAnIncompleteInputIsPartial(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	const record, failure = `{"key":"a","value":"1"}` + "\n", `{"error":"the node is down"}` + "\n"
+
+	got := clitest.Run(t, record+failure, "load", "b", "-")
+	isStored := strings.HasPrefix(got.Stdout, "stored 1, failed 0") && slices.Equal(f.Values("/buckets/b/keys/a"), []string{"1"})
+	if got.Code != exit.Partial || !isStored || !strings.Contains(got.Stderr, "the node is down") {
+		t.Errorf("%+v", got)
+	}
+
+	got = clitest.Run(t, record+"{}\n"+failure, "load", "c", "-")
+	if got.Code != exit.Failed || !strings.Contains(got.Stderr, "the input is incomplete") {
+		t.Errorf("with an invalid record: %+v", got)
+	}
 }
