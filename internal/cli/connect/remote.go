@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,6 +33,8 @@ type Remote struct {
 	sessionFile string   // the value of --session
 	ringAware   bool     // the value of --ring-aware, if the running command has that flag
 	advice      []string // the warnings for a command that connects to the default endpoint
+
+	mayMissWrites atomic.Bool // see CheckComplete
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings
@@ -148,7 +151,7 @@ func (r *Remote) NewClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
+	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.reportWarning, r.ringAware
 	cfg.OnLocalScan = func(zone string) {
 		if r.OnLocalScan != nil {
 			r.OnLocalScan(zone)

@@ -7,7 +7,8 @@ import (
 	"cartwheel/ring"
 )
 
-// MissedWritesWarning accompanies a result for which [Reading.MayMissWrites] is true.
+// MissedWritesWarning accompanies a result for which [Reading.MayMissWrites] is true. The commands recognize it by its text,
+// also from nodes of another release, so the text must not change.
 const MissedWritesWarning = "The members that could not be read are enough for a write quorum, so this request can miss writes and deletes " +
 	`that only they have; repeat it when "cartwheel status" shows a healthy cluster.`
 

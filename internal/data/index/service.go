@@ -131,7 +131,8 @@ type Query struct {
 // BytesWarning is the warning for a pattern that matches bytes, although the terms have characters beyond ASCII.
 const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
 
-// UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints.
+// UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints. The commands
+// recognize it by its text, also from nodes of another release, so the text must not change.
 const UncertainWarning = "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes."
 
 // Hit is a key with one of its terms.
