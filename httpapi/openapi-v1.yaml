@@ -1728,6 +1728,79 @@ paths:
       summary: Same as GET, without a response body.
       tags:
         - node
+  /v1/cluster/reaping:
+    get:
+      operationId: getReaping
+      parameters:
+        - in: query
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: type
+          schema:
+            default: default
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                additionalProperties: false
+                properties:
+                  bucket_epoch:
+                    type: integer
+                  epoch:
+                    type: integer
+                required:
+                  - epoch
+                  - bucket_epoch
+                type: object
+          description: The bucket may have lost tombstones if `bucket_epoch` exceeds the `epoch` of an earlier response.
+        "400":
+          $ref: '#/components/responses/Error'
+        "503":
+          $ref: '#/components/responses/Error'
+      summary: Find out whether tombstones of a bucket have been reaped since an earlier request.
+      tags:
+        - node
+    head:
+      operationId: headReaping
+      parameters:
+        - in: query
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: type
+          schema:
+            default: default
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                additionalProperties: false
+                properties:
+                  bucket_epoch:
+                    type: integer
+                  epoch:
+                    type: integer
+                required:
+                  - epoch
+                  - bucket_epoch
+                type: object
+          description: The bucket may have lost tombstones if `bucket_epoch` exceeds the `epoch` of an earlier response.
+        "400":
+          $ref: '#/components/responses/Error'
+        "503":
+          $ref: '#/components/responses/Error'
+      summary: Same as GET, without a response body.
+      tags:
+        - node
   /v1/cluster/ring:
     get:
       operationId: getRing

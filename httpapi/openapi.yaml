@@ -1093,6 +1093,12 @@ paths:
       "200": {description: The tombstone counts of all members., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
       "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headTombstones, tags: [node], summary: "Same as GET, without a response body.", responses: *tombstones}
+  /cluster/reaping:
+    get: {operationId: getReaping, tags: [node], summary: Find out whether tombstones of a bucket have been reaped since an earlier request., parameters: &reapingParameters [
+      {name: bucket, in: query, required: true, schema: {type: string}}, {name: type, in: query, schema: {type: string, default: default}}], responses: &reaping {
+      "200": {description: "The bucket may have lost tombstones if `bucket_epoch` exceeds the `epoch` of an earlier response.", content: {application/json: {schema: {type: object, required: [epoch, bucket_epoch], additionalProperties: false, properties: {epoch: {type: integer}, bucket_epoch: {type: integer}}}}}},
+      "400": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headReaping, tags: [node], summary: "Same as GET, without a response body.", parameters: *reapingParameters, responses: *reaping}
   /cluster/scrub:
     get: {operationId: getScrub, tags: [node], summary: "Get the progress and results of each member's scrub, which checks its data on disk for corruption.", responses: &scrub {
       "200": {$ref: "#/components/responses/Scrub"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}

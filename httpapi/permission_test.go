@@ -30,7 +30,7 @@ var routePermissions = map[[len(callers)]int][]string{
 	},
 	{401, served, served, served, 403, served}: {
 		"GET /buckets/{bucket}/keys/{key}", "GET /buckets/{bucket}/keys", "GET /buckets/{bucket}/props", "POST /buckets/{bucket}/batch",
-		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain",
+		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain", "GET /cluster/reaping",
 		"GET /buckets/{bucket}/counters/{key}", "GET /buckets/{bucket}/datatypes/{key}",
 		"GET /buckets/{bucket}/index", "GET /buckets/{bucket}/index/{field}/{term}", "GET /buckets/{bucket}/index/{field}/{from}/{to}",
 		"GET /buckets/{bucket}/changes", "POST /buckets/{bucket}/changes",

@@ -427,7 +427,7 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(400, m, "/cluster/explain", "")
 		d.send(404, m, "/cluster/explain?bucket=b&key=k&type=U", "")
 		d.send(414, m, "/cluster/explain?bucket=b&key="+longName, "")
-		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones"} {
+		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones", "/cluster/reaping?bucket=b"} {
 			d.send(200, m, path, "")
 		}
 		d.send(400, m, "/cluster/history?since=x", "")

@@ -23,6 +23,9 @@ func (g *Group) addClusterRoutes(rt *web.Router) {
 		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/tombstones", Handler: g.getTombstones,
 		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/reaping", Handler: g.getReaping,
+		Op: web.OpCluster, Permission: web.ReadQueriedBucket,
+		Query: &web.QueryRules{Request: "this request", Private: true, Names: []string{"type", "bucket"}}})
 }
 
 // memberView is one member in the response of /cluster.

@@ -62,6 +62,7 @@
 //	bucketdrop*.go                how a bucket drop finds expired values
 //	wire.go                       the messages
 //	epochs.go, epochs_fetch.go    reap epochs, and how a node gets the epochs that it has missed
+//	buckets.go                    in which buckets the rounds have reaped
 //	revalidate.go                 how a node revalidates a stale store
 //	reaper.go, status.go          the main loop, and the status for operators
 package reap

@@ -29,6 +29,9 @@ func (n epochMap) maxEpoch() (epoch uint64) {
 // epochState is the persisted state of Epochs.
 type epochState struct {
 	Reaped epochMap `json:"reaped"`
+	// Buckets is like Reaped for each [bucketSlot]. AnyBucket is the epoch of the last round whose buckets are unknown.
+	Buckets   epochMap `json:"buckets,omitempty"`
+	AnyBucket uint64   `json:"any_bucket,omitempty"`
 	// Adopted is true if the node got its epochs from other members, and may still lack records
 	// that those members have.
 	Adopted bool `json:"adopted,omitempty"`
@@ -65,6 +68,9 @@ func NewEpochs(document []byte, save func([]byte) error) *Epochs {
 	ep := &Epochs{save: save, wake: make(chan struct{}, 1)}
 	if json.Unmarshal(document, &ep.state) != nil {
 		ep.state = epochState{}
+	}
+	if len(ep.state.Buckets) == 0 {
+		ep.state.AnyBucket = ep.state.Reaped.maxEpoch()
 	}
 	ep.updateStaleLocked()
 	return ep
@@ -158,7 +164,7 @@ func (ep *Epochs) Rewind(currentRing uint64) error {
 // other members. The store's epoch must have been reset to 0.
 func (ep *Epochs) replaceEpochs(fetched epochMap) error {
 	return ep.updateState(func(state *epochState) {
-		*state = epochState{Reaped: fetched}
+		*state = epochState{Reaped: fetched, AnyBucket: fetched.maxEpoch()}
 		ep.storeEpoch = 0
 		ep.latest.Store(0)
 	})
@@ -205,6 +211,9 @@ func (ep *Epochs) snapshot() (state epochState, storeEpoch uint64) {
 func (ep *Epochs) mergeEpochs(n epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		for p, epoch := range n {
+			if epoch > state.Reaped[p] {
+				state.noteBuckets(nil, epoch)
+			}
 			state.Reaped[p] = max(state.Reaped[p], epoch)
 		}
 		if n.maxEpoch() >= state.Unaccounted {
@@ -221,7 +230,8 @@ func (ep *Epochs) updateState(f func(*epochState)) error {
 	defer ep.saveMu.Unlock()
 	ep.mu.Lock()
 	next := ep.state
-	next.Reaped, next.CorruptPartitions = epochMap{}, map[uint16]bool{}
+	next.Reaped, next.Buckets, next.CorruptPartitions = epochMap{}, epochMap{}, map[uint16]bool{}
+	maps.Copy(next.Buckets, ep.state.Buckets)
 	maps.Copy(next.Reaped, ep.state.Reaped)
 	maps.Copy(next.CorruptPartitions, ep.state.CorruptPartitions)
 	f(&next)

@@ -124,7 +124,8 @@ func (rnd *round) proveNoOlderCopies(ctx context.Context, results []*searchResul
 	if err := rnd.excludeHinted(ctx, results, after); err != nil {
 		return err
 	}
-	if _, err := rnd.runStep(ctx, stepRequest{Step: stepNote, Epoch: rnd.epoch, Partitions: partitions}); err != nil {
+	note := stepRequest{Step: stepNote, Epoch: rnd.epoch, Partitions: partitions, Buckets: bucketSlotsOf(results)}
+	if _, err := rnd.runStep(ctx, note); err != nil {
 		return err
 	}
 	// A member that starts with an old data directory after this step learns the epoch from any

@@ -127,6 +127,7 @@ func (r *Reaper) takeStep(ctx context.Context, view *cluster.View, s stepRequest
 				for _, p := range s.Partitions {
 					state.Reaped[p] = max(state.Reaped[p], s.Epoch)
 				}
+				state.noteBuckets(s.Buckets, s.Epoch)
 			})
 		})
 	}

@@ -27,6 +27,7 @@ type stepRequest struct {
 	Step       string   `json:"step"`
 	Epoch      uint64   `json:"number,omitempty"`     // for stepPromise and stepNote
 	Partitions []uint16 `json:"partitions,omitempty"` // for stepNote; exactly one for stepHints
+	Buckets    []uint16 `json:"buckets,omitempty"`    // for stepNote; see bucketSlot
 	Names      [][]byte `json:"names,omitempty"`      // for stepHints
 	ByKey      bool     `json:"by_key,omitempty"`     // the leader checks hints by key, so they are not an objection
 }
