@@ -233,8 +233,8 @@ func TestRiakAPIWarnsOfSurprises(t *testing.T) {
 	}
 	for _, test := range []struct{ method, path, body, want string }{
 		{"GET", KeyPath, "", "format=json"},
-		{"PUT", KeyPath, "1", "has 50 siblings"},
-		{"GET", KeyPath + "?resolve=lww", "", "has 50 siblings"},
+		{"PUT", KeyPath, "1", "has at least 50 siblings"},
+		{"GET", KeyPath + "?resolve=lww", "", "has at least 50 siblings"},
 		{"PUT", "/buckets/new/props", `{"props":{"n_val":9}}`, "exceeds the number of members"},
 	} {
 		if r := Do(a, test.method, test.path, test.body, "Content-Type", "application/json"); !strings.Contains(r.Header.Get(WarningHeader), test.want) {

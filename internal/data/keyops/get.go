@@ -84,8 +84,8 @@ const manySiblings = 50
 // warnOfManySiblings warns before a key refuses writes. A client whose reads merge the siblings has no other way to notice them.
 func (op *Op) warnOfManySiblings() {
 	if o := op.Result.Object; len(o.Siblings) >= manySiblings && !op.Options.Lossy && op.Bucket.DataType == crdt.None {
-		if n := len(o.At(time.Now()).Shown()); n >= manySiblings {
-			op.warn(fmt.Sprintf("This key has %d siblings, and refuses writes when it has too many; write it with the context of a read.", n))
+		if len(o.At(time.Now()).Shown()) >= manySiblings { // The text has no count, so that a client can print it once.
+			op.warn(fmt.Sprintf("This key has at least %d siblings, and refuses writes when it has too many; write it with the context of a read.", manySiblings))
 		}
 	}
 }
