@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/tools/backupjob"
 	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/job"
 	"cartwheel/internal/tools/recordfile"
 )
 
@@ -34,8 +35,6 @@ const (
 	// how to continue it, because a killed process cannot.
 	longFileBytes    = 1 << 20
 	longInputRecords = 1000
-
-	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
 
 const loadHelp = `Load records from a file, or from standard input with "-". The format is detected automatically. It
@@ -59,11 +58,10 @@ documents, which "cartwheel index add" can index. With --from consul or --from e
 
 If the input shows that it is incomplete, its records are stored, and the exit code is 7.
 
-Records are written concurrently, in no particular order. If a key already has a value, the new
-value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
-so they replace the exported value but not a newer one. In a consistent type, a record fails if its
-key has a different value, unless that value is the exported one or you pass --replace. In a bucket
-with allow_mult=false, a loaded value replaces the existing value, even a newer one.
+Records are written concurrently, in no particular order. A record fails if its key has a different
+value, unless you pass --replace. A key that already has the record's value counts as unchanged, so
+you can repeat a load. A record from "cartwheel export" replaces the exported value, but fails if the
+key has a newer one.
 
 A record with a data type is compared with the key, so loading it twice changes nothing. Sets are
 merged, and a counter that has another value is reported as a failure unless you pass --replace.
@@ -110,10 +108,11 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 				return err
 			}
 			if cmd.Flags().Changed("resume") {
-				var err error
-				if l.Resume, err = bulk.ParseResumePoint(resume); err != nil {
-					return exit.Usagef("--resume %q: %v", resume, err)
+				position, err := job.ParsePosition(resume)
+				if err != nil {
+					return exit.Usagef("--resume %q: %v; copy the command that the load has printed, or run the load without --resume", resume, err)
 				}
+				l.Resume = &position
 			}
 			file, size, err := openInput(cmd, args[1])
 			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
@@ -133,7 +132,10 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 				return err
 			}
 			l.Client, l.Bucket, l.FromFile = c, client.Bucket{Type: target.Type, Name: args[0]}, size >= 0
-			l.FileBytes = max(size, 0)
+			l.FileBytes, l.Format = max(size, 0), fmt.Sprint(format)
+			if l.FileSum, err = checksumFile(cmd.Context(), file, size); err != nil {
+				return err
+			}
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients, l.MaxBatches = replaceClients, defaultClients
 			}
@@ -152,7 +154,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			if s := in.Suggestion(); s != nil {
 				output.Warn(cmd.ErrOrStderr(), "%s", formatSuggestion(cmd, inputName(args[1]), s))
 			}
-			return runLoad(cmd, &l, in, inputName(args[1]), size)
+			return runLoad(cmd, remote, &l, in, inputName(args[1]))
 		},
 	}
 	f := cmd.Flags()
@@ -166,7 +168,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.BoolVar(&format.LiteralQuotes, "literal-quotes", false, "keep the quotation marks of a table as text, for a TSV file that does not quote its fields; false confirms that it does")
 	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb, couchdb, consul or etcd")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
-	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings")
+	f.BoolVar(&l.Replace, "replace", false, "overwrite the existing values of keys")
 	f.StringVar(&resume, "resume", "", "continue an interrupted load from the `point` that it has printed")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
 	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
@@ -203,6 +205,18 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 	return f, info.Size(), nil
 }
 
+// checksumFile returns the checksum of a regular file without consuming it, or 0 for a stream.
+func checksumFile(ctx context.Context, input io.Reader, size int64) (uint32, error) {
+	file, isFile := input.(io.ReaderAt)
+	if !isFile || size < 0 {
+		return 0, nil
+	}
+
+	sum := crc32.NewIEEE()
+	_, err := io.Copy(sum, cmdutil.NewInterruptibleReader(ctx, io.NewSectionReader(file, 0, size)))
+	return sum.Sum32(), err
+}
+
 // directoryError returns the error for loading a directory, which points to "cartwheel restore" if
 // the directory is a backup.
 func directoryError(name string) error {
@@ -220,37 +234,38 @@ func inputName(file string) string {
 	return file
 }
 
-// runLoad runs the load with a progress display, prints the totals and the failed records, and
-// warns if the load has created siblings. It returns an error if the load stopped early or any
-// record failed. name and size describe the input; size is in bytes, or -1 if it is unknown.
-func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
+// runLoad runs the load with a progress display, and prints the totals and the failed records. It returns an error if
+// the load stopped early, if any record failed, or if its reads may have missed a value. name describes the input.
+func runLoad(cmd *cobra.Command, remote *connect.Remote, l *bulk.Loader, in bulk.Source, name string) error {
 	stderr := cmd.ErrOrStderr()
 	l.OnChunk = func() {
-		if size >= longFileBytes || l.Progress().Read > longInputRecords {
-			point, _, _ := l.ResumePoint()
-			output.WarnAboveProgress(stderr, "if this load is killed, %s", formatResumeCommand(cmd, point))
+		if l.FileBytes >= longFileBytes || l.Progress().Counts[bulk.RecordsRead] > longInputRecords {
+			position, _, _ := l.Position()
+			output.WarnAboveProgress(stderr, "if this load is killed, %s", formatResumeCommand(cmd, remote.Endpoints, position))
 			l.OnChunk = nil
 		}
 	}
 
-	stop := showLoadProgress(stderr, size, func() loadProgress { return loadProgress(l.Progress()) }, func() string {
-		if point, _, ok := l.ResumePoint(); ok {
-			return " (--resume " + point.String() + ")"
+	start := time.Now()
+	stop := showJob(stderr, l.Progress, func(p job.Progress) string {
+		line := formatLoadCounts(p, "%[2]d %[1]s") + ", " + formatLoadRate(p, time.Since(start))
+		if position, _, ok := l.Position(); ok && !output.IsTerminal(stderr) {
+			line += " (--resume " + position.String() + ")"
 		}
-		return ""
+		return line
 	})
 	err := l.Run(cmd.Context(), in)
 	stop()
-	if errors.Is(err, bulk.ErrOtherLoad) {
+
+	position, isUseful, hasStarted := l.Position()
+	if !hasStarted || errors.Is(err, bulk.ErrOtherLoad) {
 		return err
 	}
 
-	s := loadProgress(l.Progress())
-	if _, printErr := fmt.Fprintf(cmd.OutOrStdout(), "stored %d, failed %d (%s)\n", s.Stored, s.Failed, s.formatSpeed()); printErr != nil {
+	p, elapsed := l.Progress(), time.Since(start)
+	totals := fmt.Sprintf("%s (%v, %s)", formatLoadCounts(p, "%s %d"), elapsed.Round(10*time.Millisecond), formatLoadRate(p, elapsed))
+	if _, printErr := fmt.Fprintln(cmd.OutOrStdout(), totals); printErr != nil {
 		return printErr
-	}
-	if s.Skipped > 0 {
-		output.Warn(stderr, "skipped %s that the interrupted load had finished", output.Plural(s.Skipped, "record"))
 	}
 	failures, more := l.Failures()
 	for _, f := range failures {
@@ -259,53 +274,42 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	if more > 0 {
 		output.Warn(stderr, "and %d more", more)
 	}
-	if s.Repeats.Count > 0 && s.Stored > 0 {
-		output.Warn(stderr, "%s", formatRepeats(s.Repeats, l.Replace))
+	last, repeats := l.Input()
+	if repeats.Count > 0 && p.Counts[bulk.RecordsStored] > 0 {
+		output.Warn(stderr, "%s", formatRepeats(repeats, l.Replace))
 	}
-	if count := formatSiblingCount(cmd.Context(), l); count != "" {
-		output.Warn(stderr, "%s", s.siblingAdvice(count, err == nil && s.Failed == 0))
-	}
-
-	point, hasGaps, hasStarted := l.ResumePoint()
-	if !hasStarted {
-		point = l.Resume
-	}
-	advice := s.reloadAdvice()
-	if errors.Is(err, bulk.ErrEarlierRecordsMissing) {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	if hasGaps || cmd.Context().Err() != nil {
-		output.Warn(stderr, "to continue the load, %s", formatResumeCommand(cmd, point))
-		advice = ""
+	if isUseful || cmd.Context().Err() != nil {
+		output.Warn(stderr, "to continue the load, %s", formatResumeCommand(cmd, remote.Endpoints, position))
 	}
 
-	switch {
+	switch failed := p.Counts[bulk.RecordsFailed]; {
 	case cmd.Context().Err() != nil:
-		return fmt.Errorf("interrupted after %v, and earlier records may be missing too", s.Last)
-	case errors.Is(err, recordfile.ErrIncomplete) && s.Failed == 0:
-		output.Warn(stderr, "cartwheel: %s: %v%s", name, err, advice)
+		return fmt.Errorf("interrupted after %v, and earlier records may be missing too", last)
+	case errors.Is(err, recordfile.ErrIncomplete) && failed == 0:
+		output.Warn(stderr, "cartwheel: %s: %v", name, err)
 		return exit.Code(exit.Partial)
-	case err != nil && s.Last == recordfile.Position{}:
+	case err != nil && last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
-		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, advice)
-	case s.Failed > 0:
-		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(max(s.Stored+s.Failed, s.Read), "record"), advice)
+		return fmt.Errorf("%s, after %v: %w", name, last, err)
+	case failed > 0:
+		return fmt.Errorf("%s: %d of %s could not be stored", name, failed, output.Plural(p.Counts[bulk.RecordsRead], "record"))
 	}
-	return nil
+	return remote.CheckComplete()
 }
 
-// formatSiblingCount asks the cluster, for at most siblingCountTimeout, how many loaded keys now
-// have siblings. It returns a text such as "3" or "at least 3", or "" if it finds none.
-func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
-	ctx, cancel := context.WithTimeout(ctx, siblingCountTimeout)
-	defer cancel()
-	switch n, atLeast := l.Siblings(ctx); {
-	case n == 0:
-		return ""
-	case atLeast:
-		return fmt.Sprintf("at least %d", n)
-	default:
-		return strconv.Itoa(n)
+// formatLoadCounts lists the outcomes of a load's records. layout formats the name and the count of one outcome.
+func formatLoadCounts(p job.Progress, layout string) string {
+	text := fmt.Sprintf(layout, bulk.RecordsStored, p.Counts[bulk.RecordsStored])
+	for _, c := range []job.Counter{bulk.RecordsFailed, bulk.RecordsUnchanged, bulk.RecordsExpired} {
+		if p.Counts[c] > 0 || c == bulk.RecordsFailed {
+			text += ", " + fmt.Sprintf(layout, c, p.Counts[c])
+		}
 	}
+	return text
+}
+
+func formatLoadRate(p job.Progress, elapsed time.Duration) string {
+	done := p.Counts[bulk.RecordsStored] + p.Counts[bulk.RecordsUnchanged] + p.Counts[bulk.RecordsExpired]
+	return fmt.Sprintf("%.0f lines/s", float64(done)/max(elapsed, time.Millisecond).Seconds())
 }

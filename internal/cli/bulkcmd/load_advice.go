@@ -12,9 +12,6 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// replaceCaveat follows the advice to use --replace, unless all keys of the input are known to be different.
-const replaceCaveat = " (--replace keeps only the last record of each key, so check that the file's keys are unique)"
-
 // checkFormat returns a usage error if the flags that describe the input are invalid or contradict each other.
 func checkFormat(cmd *cobra.Command, o recordfile.Options) error {
 	hasNumbers := len(o.Numbers) > 0
@@ -83,26 +80,4 @@ func formatRepeats(r bulk.Repeats, replace bool) string {
 	}
 	return fmt.Sprintf("%s: an earlier record has the same key (%s in the input)%s; to keep such records apart, "+
 		"load the file into an empty bucket with a unique key, which can have several fields, as in --key FIELD,FIELD", r.First, count, outcome)
-}
-
-// siblingAdvice returns the warning that count keys have siblings. complete says that the load has stored the whole input.
-func (c loadProgress) siblingAdvice(count string, complete bool) string {
-	switch {
-	case c.Repeats.Count > 0:
-		return "the load created siblings for " + count + " of the keys"
-	case c.Repeats.Partial || !complete:
-		return "the load created siblings for " + count + " of the keys; use --replace to overwrite existing values" + replaceCaveat
-	}
-	return count + " of the keys already had a value, so the load created siblings; use --replace to overwrite existing values"
-}
-
-// reloadAdvice returns the end of an error message that says how to load a partly stored file
-// again. It returns "" unless a plain value was stored in an ordinary bucket type, because only
-// those values become siblings. It also returns "" if --replace would discard records of the file.
-func (c loadProgress) reloadAdvice() string {
-	if c.Stored == c.Typed || c.Consistent || c.Repeats.Count > 0 {
-		return ""
-	}
-	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings%s",
-		output.Plural(c.Stored, "record"), replaceCaveat)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"cartwheel/internal/cli/output"
-	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/job"
 )
 
 // givenFlags returns the flags that the user has set, as words of a shell, except for those named.
@@ -34,11 +34,12 @@ func givenFlags(cmd *cobra.Command, except ...string) (words []string) {
 }
 
 // formatResumeCommand returns the end of a message, which gives the command that continues the
-// user's load from a point.
-func formatResumeCommand(cmd *cobra.Command, from bulk.ResumePoint) string {
+// user's load from a position. It names the endpoints, because another shell may have another default.
+func formatResumeCommand(cmd *cobra.Command, endpoints []string, from job.Position) string {
 	bucket, file := cmd.Flags().Arg(0), cmd.Flags().Arg(1)
 	arguments := []string{output.ShellQuote(bucket), output.ShellQuote(file)}
-	flags := append(givenFlags(cmd, "resume"), "--resume", from.String())
+	endpoint := "--endpoint=" + output.ShellQuote(strings.Join(endpoints, ","))
+	flags := append(givenFlags(cmd, "resume", "endpoint"), endpoint, "--resume", from.String())
 
 	words := slices.Concat([]string{cmd.CommandPath()}, arguments, flags)
 	if cmd.ArgsLenAtDash() >= 0 { // An argument may look like a flag.

@@ -16,32 +16,24 @@ const (
 
 // batchSize returns the number of records for the next requests. Batches grow only so far that the records in flight are
 // one second's work. Under a rate limit, larger batches would make the other workers wait until their retries run out.
-func (l *Loader) batchSize(p LoadProgress) int {
+func (l *Loader) batchSize() int {
 	size := max(l.Batch, 1)
 	if !l.GrowBatches {
 		return size
 	}
-	if since := l.lastSlowdown.Load(); since != nil {
-		p.Stored -= since.Stored
-		p.Elapsed -= since.Elapsed
-	}
-	perSecond := int(float64(p.Stored) / max(p.Elapsed.Seconds(), 1))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	perSecond := int(float64(l.recentlyDone) / max(time.Since(l.recentSince).Seconds(), 1))
 	return max(size, min(perSecond/cmp.Or(l.MaxBatches, l.Clients), maxGrownBatch))
 }
 
 // splitChunk divides items into chunks of at most batch items, in which all keys have the same coordinator. A node would
-// otherwise forward most lines of a batch in a large cluster. The items of a key keep their order. splitChunk also returns
-// the number of coordinators.
+// otherwise forward most lines of a batch in a large cluster. splitChunk also returns the number of coordinators.
 func splitChunk(items []*loadItem, batch int, coordinator func(key string) string) (chunks [][]*loadItem, coordinators int) {
 	var groups [][]*loadItem
 	indices := map[string]int{}
-	names := make(map[string]string, len(items)) // by key, because the coordinator of a key can change at any time
 	for _, i := range items {
-		name, known := names[i.key]
-		if !known {
-			name = coordinator(i.key)
-			names[i.key] = name
-		}
+		name := coordinator(i.key)
 		if _, ok := indices[name]; !ok {
 			indices[name], groups = len(groups), append(groups, nil)
 		}

@@ -2,43 +2,49 @@ package bulk
 
 import "sync"
 
-// keyQueue serializes the records of each key, in the order in which they were enqueued. It holds
-// one channel for each key that is in flight.
+// keyQueue serializes the records of each key, in the order in which they were read. The zero value is ready.
 type keyQueue struct {
 	mu   sync.Mutex
-	last map[string]chan struct{} // by key; closed when the key's newest ticket is released
+	last map[string]*loadItem // the newest item of each key that is in flight
 }
 
-// ticket is the place of one record in a keyQueue. The zero ticket does not wait.
-type ticket struct{ previous, done chan struct{} }
+// enqueue adds an item to the queue of its key, unless that queue has an item of the same span. The caller must call
+// wait before it stores the item, and release afterwards.
+func (q *keyQueue) enqueue(i *loadItem) (ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.last == nil {
+		q.last = map[string]*loadItem{}
+	}
 
-func newKeyQueue() *keyQueue { return &keyQueue{last: map[string]chan struct{}{}} }
-
-// enqueue adds a record to the queue of its key, so that records with the same key are stored in
-// file order. The caller must call wait on the returned ticket before it stores the record, and
-// release afterwards.
-func (t *keyQueue) enqueue(key string) ticket {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	tk := ticket{previous: t.last[key], done: make(chan struct{})}
-	t.last[key] = tk.done
-	return tk
+	previous := q.last[i.key]
+	if previous != nil && previous.span == i.span {
+		return false
+	}
+	i.previous, q.last[i.key] = previous, i
+	i.inFlight.Add(1)
+	return true
 }
 
-// wait blocks until the previous ticket of the key is released. It cannot deadlock, because workers
-// receive records in ticket order, so the previous record is already in flight.
-func (t ticket) wait() {
-	if t.previous != nil {
-		<-t.previous
+// wait blocks until the earlier items of the same keys are released. It cannot deadlock, because workers receive the
+// spans in order, so those items are already in flight.
+func (q *keyQueue) wait(items []*loadItem) {
+	for _, i := range items {
+		if i.previous != nil {
+			i.previous.inFlight.Wait()
+			i.previous = nil
+		}
 	}
 }
 
-// release lets the next record of the key proceed.
-func (t *keyQueue) release(key string, tk ticket) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.last[key] == tk.done {
-		delete(t.last, key)
+// release lets the next records of the items' keys proceed.
+func (q *keyQueue) release(items []*loadItem) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, i := range items {
+		if q.last[i.key] == i {
+			delete(q.last, i.key)
+		}
+		i.inFlight.Done()
 	}
-	close(tk.done)
 }

@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
@@ -41,37 +40,6 @@ func (i *loadItem) putLargestFirst() {
 	slices.SortStableFunc(i.values, func(a, b itemValue) int { return cmp.Compare(len(b.Body), len(a.Body)) })
 }
 
-// exceedsObjectLimit reports whether the item has siblings of which a node would refuse the last.
+// exceedsObjectLimit reports whether the item has siblings of which a node would refuse the last. Such an item must not be
+// written, because its first value would replace all exported siblings.
 func (i *loadItem) exceedsObjectLimit() bool { return len(i.values) > 1 && i.size() > maxObjectBytes }
-
-// putLargeItem is like putItem, but also sets i.mayHaveSiblings, as a batch would.
-func (s *storer) putLargeItem(ctx context.Context, i *loadItem) {
-	s.putItem(ctx, i)
-	if i.err == nil && len(i.values) == 1 {
-		o, err := s.client.Head(ctx, s.bucket.Key(i.key), client.GetOptions{})
-		i.mayHaveSiblings = err != nil || o.Siblings
-	}
-}
-
-// checkAlreadyStored returns nil if the key has exactly the values of an item that exceeds the object limit. Such an item
-// must not be written, because its first value would replace all exported siblings.
-func (s *storer) checkAlreadyStored(ctx context.Context, i *loadItem) error {
-	opts := client.GetOptions{Quorum: client.Quorum{Timeout: s.opts.Timeout}, Resolve: client.ResolveSiblings}
-	o, err := s.client.Get(ctx, s.bucket.Key(i.key), opts)
-	if errors.Is(err, client.ErrNotFound) {
-		return errSiblingsTooLarge
-	}
-	if err != nil {
-		return err
-	}
-
-	var wanted []client.Value
-	for _, v := range i.values {
-		wanted = append(wanted, v.Value)
-	}
-	stored := slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted })
-	if len(stored) != len(wanted) || !isSubset(fingerprints(wanted), fingerprints(stored)) {
-		return errSiblingsTooLarge
-	}
-	return nil
-}

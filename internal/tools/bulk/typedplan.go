@@ -32,6 +32,12 @@ var (
 // replace, they only add, and a counter, register or flag that differs is an error. A sketch is always
 // merged.
 func planOperations(have, want *client.TypedValue, replace bool) ([]client.Operation, error) {
+	return planInOrder(have, want, replace, false)
+}
+
+// planInOrder is like planOperations. The removals normally come last, so that an interruption loses nothing. With
+// removesFirst, they make room for the new elements.
+func planInOrder(have, want *client.TypedValue, replace, removesFirst bool) ([]client.Operation, error) {
 	if want.Type == client.TypeHLL {
 		if have != nil && bytes.Equal(have.Sketch, want.Sketch) {
 			return nil, nil
@@ -44,15 +50,20 @@ func planOperations(have, want *client.TypedValue, replace bool) ([]client.Opera
 		return nil, err
 	}
 	// The counters come first. If a first operation is repeated because its outcome is unknown, it has
-	// the same request id. The removals come last, so that an interruption loses nothing.
+	// the same request id.
 	p := planner{replace: replace}
 	p.walk(nil, from, to, p.assignScalars)
-	p.walk(nil, from, to, p.addElements)
+	if !removesFirst {
+		p.walk(nil, from, to, p.addElements)
+	}
 	if replace {
 		before := p.changes
 		if p.walk(nil, from, to, p.removeOthers); want.Type == client.TypeGSet && p.changes > before {
 			return nil, errCannotShrink
 		}
+	}
+	if removesFirst {
+		p.walk(nil, from, to, p.addElements)
 	}
 	if p.err != nil {
 		return nil, p.err

@@ -97,33 +97,6 @@ func (s *storer) applyTyped(ctx context.Context, w *typedWrite, q client.Quorum)
 	return nil
 }
 
-// storeTypedItem makes one attempt to store an item that has a data type. See planOperations about
-// replace. Without replace, a key that has a value keeps its expiry time.
-func (s *storer) storeTypedItem(ctx context.Context, i *loadItem, replace bool) error {
-	if i.typedWrite == nil {
-		if err := s.checkDataType(ctx, i.typed.Type); err != nil {
-			return err
-		}
-		w := typedWrite{key: s.bucket.Key(i.key), expires: i.typed.Expires}
-		var err error
-		if w.target, err = s.readTypedTarget(ctx, w.key, i.typed.Type); err != nil {
-			return err
-		}
-		if w.operations, err = planOperations(w.target.value, i.typed, replace); err != nil {
-			return err
-		}
-		switch have := w.target.value; {
-		case have == nil:
-		case !replace:
-			w.expires = have.Expires
-		case len(w.operations) == 0 && !have.Expires.Equal(w.expires):
-			w.operations = []client.Operation{fromMapOp(have.Type, client.MapOp{})}
-		}
-		i.typedWrite = &w
-	}
-	return s.applyTyped(ctx, i.typedWrite, s.opts.Quorum)
-}
-
 // checkDataType returns an error unless the bucket can hold values of the data type t. A node would
 // not notice every mismatch, because sets, grow-only sets and sketches share an operation. Only a
 // positive result is cached.

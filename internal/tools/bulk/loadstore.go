@@ -1,0 +1,270 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/vclock"
+)
+
+// This file reads the keys of a load's records, and writes what [comparison.decide] asks for.
+
+// A step is what remains to be done for an item. A retry continues with the same step, and so with the same context.
+type step int
+
+const (
+	comparing step = iota
+	writing
+	verifying // like comparing, for a record that has been written
+	finished
+)
+
+// emptinessTimeout limits the list that finds out whether the bucket is empty.
+const emptinessTimeout = 5 * time.Second
+
+// isBucketEmpty reports whether the bucket is known to have no values.
+func (l *Loader) isBucketEmpty(ctx context.Context) bool {
+	page, err := l.Client.KeysPage(ctx, l.Bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster, Timeout: emptinessTimeout})
+	return err == nil && len(page.Names) == 0 // After an error, the load reads each key, and reports the errors of those reads.
+}
+
+// storeItems makes one attempt to finish items, whose keys must differ. It sets the err field of each.
+func (l *Loader) storeItems(ctx context.Context, items []*loadItem) {
+	for _, i := range items {
+		if i.typed != nil {
+			i.err = l.storeTyped(ctx, i)
+		} else {
+			i.err = l.storer.fitSiblings(ctx, i)
+		}
+	}
+
+	l.compareItems(ctx, itemsAt(items, comparing))
+	l.writeItems(ctx, itemsAt(items, writing))
+	l.compareItems(ctx, itemsAt(items, verifying))
+}
+
+// itemsAt returns the plain items that have reached a step without an error.
+func itemsAt(items []*loadItem, s step) []*loadItem {
+	return slices.DeleteFunc(slices.Clone(items), func(i *loadItem) bool { return i.step != s || i.err != nil || i.typed != nil })
+}
+
+// A keyState is the result of reading a key.
+type keyState struct {
+	values  []client.Value // without tombstones
+	context string         // empty if the key was never written or has been reaped
+	exists  bool           // the key has a value, even if the read has omitted it
+}
+
+// compareItems reads the keys of items, and moves each item to its next step.
+func (l *Loader) compareItems(ctx context.Context, items []*loadItem) {
+	if len(items) == 0 {
+		return
+	}
+
+	states := l.readKeys(ctx, items)
+	var mayBeReaped bool
+	var err error
+	if slices.ContainsFunc(states, func(s keyState) bool { return !s.exists }) {
+		mayBeReaped, err = l.mayHaveReaped(ctx) // A round can run at any time, so this must follow the reads.
+	}
+
+	for n, i := range items {
+		if i.err == nil {
+			i.err = err
+		}
+		if i.err == nil {
+			l.runner.NoteServed() // The reads alone can use up a rate limit.
+			i.err = l.compareItem(ctx, i, states[n], mayBeReaped)
+		}
+	}
+}
+
+func (l *Loader) compareItem(ctx context.Context, i *loadItem, key keyState, mayBeReaped bool) error {
+	hasTTL, err := l.storer.expiresByDefault(ctx, key.values)
+	if err != nil {
+		return err
+	}
+
+	found, hasOthers := matchValues(key.values, i.values, hasTTL)
+	isComplete := true
+	for n, v := range i.values {
+		isComplete = isComplete && (found[n] || hasExpired(v.ExpireAt))
+	}
+	isPart := len(key.values) > 0 && !hasOthers
+
+	c := l.describe(i)
+	c.hasValue, c.mayBeReaped = key.exists, mayBeReaped
+	c.isEqual, c.isPart = isPart && isComplete, isPart && !isComplete
+	c.isExported = i.exported != "" && vclock.PlainContext(i.exported) == vclock.PlainContext(key.context)
+	c.replace = c.replace && !(c.isEqual && i.exceedsObjectLimit()) // Such values could not be written again.
+
+	next, err := c.decide()
+	switch {
+	case err != nil:
+		return err
+	case next == writeNothing:
+		i.step = finished
+	case next == writeMissing:
+		for n := range i.values {
+			i.values[n].stored = found[n]
+		}
+		i.step, i.hadRecord = writing, true
+	default:
+		i.step, i.context, i.hadRecord, i.hadValue = writing, key.context, key.context != "", key.exists
+	}
+	return nil
+}
+
+// describe returns the part of an item's comparison that does not depend on the key.
+func (l *Loader) describe(i *loadItem) comparison {
+	return comparison{replace: l.Replace, isResumed: l.Resume != nil, wasWritten: i.step == verifying, isExpired: i.isExpired()}
+}
+
+// readKeys returns the states of the items' keys, or else sets an item's err field. It reads a majority of the owners,
+// because a smaller quorum could miss a value.
+func (l *Loader) readKeys(ctx context.Context, items []*loadItem) []keyState {
+	quorum := strictQuorum()
+	quorum.Timeout = l.Put.Timeout
+
+	gets := make([]client.BatchOp, len(items))
+	for n, i := range items {
+		gets[n] = client.BatchOp{Kind: client.BatchGet, Key: i.key}
+	}
+	batch := client.BatchOptions{Quorum: quorum, Resolve: client.ResolveSiblings, ReadLimit: batchReadLimit, Scan: true}
+	results, _ := l.storer.client.BatchDo(ctx, l.Bucket, gets, batch) // Each result has its error.
+
+	states := make([]keyState, len(items))
+	for n, i := range items {
+		// There are no results if a key does not fit into a batch.
+		if results != nil && !errors.Is(results[n].Err, client.ErrReadLimit) && !hasGarbledMetadata(results[n].Object) {
+			states[n], i.err = newKeyState(results[n].Object, results[n].Err)
+			continue
+		}
+
+		read := l.storer.client.Get
+		if l.Replace && l.Resume == nil && !i.exceedsObjectLimit() {
+			read = l.storer.client.Head // The old values may be large, and do not matter.
+		}
+		states[n], i.err = newKeyState(read(ctx, l.Bucket.Key(i.key), client.GetOptions{Quorum: quorum, Resolve: client.ResolveSiblings}))
+	}
+	return states
+}
+
+func newKeyState(o *client.Object, readErr error) (keyState, error) {
+	if missing, ok := errors.AsType[*client.NotFoundError](readErr); ok {
+		return keyState{context: missing.Context}, nil
+	}
+	if isUnknownType(readErr) { // A write creates a built-in type, and reports any other.
+		return keyState{}, nil
+	}
+	if readErr != nil {
+		return keyState{}, readErr
+	}
+
+	values := slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted })
+	return keyState{values: values, context: o.Context, exists: len(values) > 0 || len(o.Values) == 0}, nil
+}
+
+// writeItems writes items, and moves those that succeed to their next step.
+func (l *Loader) writeItems(ctx context.Context, items []*loadItem) {
+	if len(items) == 0 {
+		return
+	}
+
+	isConsistent, err := l.storer.isConsistent(ctx)
+	for _, i := range items {
+		i.err = err
+		if i.exceedsObjectLimit() {
+			i.err = errSiblingsTooLarge
+		}
+	}
+
+	items = itemsAt(items, writing)
+	l.storer.putItems(ctx, items, isConsistent, l.Replace)
+
+	for _, i := range items {
+		// A key that remembers the request id from the interrupted load discards the write, although that succeeds.
+		mayBeDiscarded := l.Resume != nil && (i.hadRecord || isConsistent)
+		wasRefused := errors.Is(i.err, client.ErrPrecondition) || errors.Is(i.err, client.ErrRequestIDReused)
+
+		switch {
+		case wasRefused:
+			i.step, i.err = verifying, nil
+		case i.err != nil:
+		case mayBeDiscarded:
+			i.step, i.isWritten = verifying, true
+		default:
+			i.step, i.isWritten = finished, true
+		}
+	}
+}
+
+// storeTyped makes one attempt to store an item that has a data type. See planOperations about Replace.
+func (l *Loader) storeTyped(ctx context.Context, i *loadItem) error {
+	if i.typedWrite == nil {
+		if err := l.planTyped(ctx, i); err != nil {
+			return err
+		}
+	}
+
+	planned := len(i.typedWrite.operations)
+	err := l.storer.applyTyped(ctx, i.typedWrite, l.Put.Quorum)
+	i.isWritten = i.isWritten || len(i.typedWrite.operations) < planned
+
+	// The old and the new elements may not fit into the key together. A single operation has removed the old ones too.
+	mayFitAfterRemovals := l.Replace && !i.removesFirst && len(i.typedWrite.operations) > 1
+	if errors.Is(err, client.ErrTooLarge) && mayFitAfterRemovals {
+		i.typedWrite, i.removesFirst = nil, true
+		return l.storeTyped(ctx, i)
+	}
+	return err
+}
+
+// planTyped reads the key of an item that has a data type, and sets i.typedWrite.
+func (l *Loader) planTyped(ctx context.Context, i *loadItem) (err error) {
+	if err := l.storer.checkDataType(ctx, i.typed.Type); err != nil {
+		return err
+	}
+	w := typedWrite{key: l.Bucket.Key(i.key), expires: i.typed.Expires}
+	if w.target, err = l.storer.readTypedTarget(ctx, w.key, i.typed.Type); err != nil {
+		return err
+	}
+
+	have := w.target.value
+	if w.operations, err = planInOrder(have, i.typed, l.Replace, i.removesFirst); err != nil {
+		return err
+	}
+	switch {
+	case have == nil:
+	case !l.Replace:
+		w.expires = have.Expires
+	case len(w.operations) == 0 && !have.Expires.Equal(w.expires):
+		w.operations = []client.Operation{fromMapOp(have.Type, client.MapOp{})}
+	}
+
+	c := l.describe(i)
+	c.replace = true // The plan has no conflict.
+	c.hasValue, c.isEqual = have != nil, have != nil && len(w.operations) == 0
+	if have == nil {
+		// The ids of updates depend on the key's version, so a tombstone would not discard a repeated update.
+		c.wasWritten = c.wasWritten || c.isResumed && w.target.version != ""
+		if c.mayBeReaped, err = l.mayHaveReaped(ctx); err != nil {
+			return err
+		}
+	} else if have.Type == client.TypeHLL {
+		c.wasWritten = false // Only another merge can ensure that a sketch contains the record's.
+	}
+
+	next, err := c.decide()
+	if err != nil {
+		return err
+	}
+	if next == writeNothing {
+		w.operations = nil
+	}
+	i.typedWrite = &w
+	return nil
+}
