@@ -68,7 +68,7 @@ func testEveryRouteEnforcesItsPermission(t *testing.T, prefix, key string) {
 	}
 	general := strings.NewReplacer("HEAD", "GET", "/types/{type}/buckets", "/buckets")
 	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", key, "{file}", "app.js", "{profile}", "threadcreate",
-		"{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z", "explain", "explain?bucket=b&key=k")
+		"{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z", "explain", "explain?bucket=b&key=k", "reaping", "reaping?bucket=b")
 	for path, item := range describedAPI(t, open.API).Paths.Map() {
 		for method, op := range item.Operations() {
 			row, ok := table[general.Replace(method+" "+path)]

@@ -25,7 +25,7 @@ func (g *Group) addClusterRoutes(rt *web.Router) {
 		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/reaping", Handler: g.getReaping,
 		Op: web.OpCluster, Permission: web.ReadQueriedBucket,
-		Query: &web.QueryRules{Request: "this request", Private: true, Names: []string{"type", "bucket"}}})
+		Query: &web.QueryRules{Request: "this request", Private: true, Names: []string{"type", "bucket", "timeout"}}})
 }
 
 // memberView is one member in the response of /cluster.

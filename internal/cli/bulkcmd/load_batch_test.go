@@ -47,6 +47,9 @@ func TestLoadRetriesOnlyFailedRecords(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	tries, ids := map[string]int{}, map[string]string{}
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		if r.Method != http.MethodPut {
+			return false
+		}
 		tries[r.URL.Path]++
 		id := r.Header.Get("X-Cartwheel-Request-Id")
 		if before := ids[r.URL.Path]; before != "" && before != id {

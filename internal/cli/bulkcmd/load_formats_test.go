@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/clitest"
 )
 
@@ -47,26 +48,46 @@ func TestLoadReportsWhereATruncatedFileEnds(t *testing.T) {
 	clitest.StartFakeNode(t)
 	got := clitest.Run(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.Code != exit.Failed || !strings.HasPrefix(got.Stdout, "stored 2, failed 0 (") ||
-		!strings.HasSuffix(got.Stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; the load stored 2 records, so use --replace when you load the file again, to avoid siblings (--replace keeps only the last record of each key, so check that the file's keys are unique)\n") {
+		!strings.HasSuffix(got.Stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated\n") {
 		t.Errorf("%+v", got)
 	}
 }
 
-// Users who load a file twice rarely want siblings.
-func TestLoadWarnsOfCreatedSiblings(t *testing.T) {
+func TestLoadKeepsDifferentValues(t *testing.T) {
 	f := clitest.StartFakeNode(t)
-	f.OmitContexts = true
-	in := "key,value\na,1\nb,2\n"
-	if got := clitest.Run(t, in, "load", "b", "-"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
-		t.Errorf("into an empty bucket: %+v", got)
+	for _, step := range []struct {
+		rows, totals, problem string
+		code                  int
+	}{
+		{"a,1\nb,2\nb,2\n", "stored 2, failed 0, unchanged 1 (", "an earlier record has the same key", 0},
+		{"a,1\nb,2\n", "stored 0, failed 0, unchanged 2 (", "", 0},
+		{"a,4\nb,2\nc,3\n", "stored 1, failed 1, unchanged 1 (", `line 2: key "a": the key already has a different value; use --replace`, 1},
+		{"d,1\nd,2\n", "stored 1, failed 1 (", "the input has several records with this key", 1},
+	} {
+		got := clitest.Run(t, "key,value\n"+step.rows, "load", "b", "-")
+		if got.Code != step.code || !strings.HasPrefix(got.Stdout, step.totals) || !strings.Contains(got.Stderr, step.problem) {
+			t.Errorf("%q: %+v", step.rows, got)
+		}
 	}
-	if got := clitest.Run(t, in, "load", "b", "-"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
-		t.Errorf("with identical values: %+v", got)
+
+	for _, key := range []string{"a", "d"} {
+		if v := f.Values("/buckets/b/keys/" + key); !slices.Equal(v, []string{"1"}) {
+			t.Errorf("%s holds %q", key, v)
+		}
 	}
-	if got := clitest.Run(t, "key,value\na,4\nb,5\nc,3\n", "load", "b", "-"); got.Code != 0 || !strings.Contains(got.Stderr, "2 of the keys already had a value, so the load created siblings; use --replace to overwrite existing values\n") {
-		t.Errorf("%+v", got)
+}
+
+func TestLoadThatMayHaveMissedValuesIsPartial(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		if strings.HasSuffix(r.URL.Path, "/keys") {
+			w.Header().Set("X-Cartwheel-Warning", coverage.MissedWritesWarning)
+		}
+		return false
 	}
-	if got := clitest.Run(t, in+"c,3\n", "load", "b", "-", "--replace"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
+
+	got := clitest.Run(t, "key,value\na,1\n", "load", "b", "-")
+	if got.Code != exit.Partial || !strings.HasPrefix(got.Stdout, "stored 1, failed 0") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -98,16 +119,15 @@ func TestLoadUsesContexts(t *testing.T) {
 	clitest.Run(t, "", "put", "b", "changed", "newer", "--context", context)
 	line := `{"key":"%s","context":"` + context + `","value":"loaded"}` + "\n"
 	got := clitest.Run(t, fmt.Sprintf(line+line, "same", "changed"), "load", "b", "-")
-	if v := f.Values("/buckets/b/keys/same"); got.Code != 0 || !slices.Equal(v, []string{"loaded"}) {
+	if v := f.Values("/buckets/b/keys/same"); got.Code != exit.Failed || !slices.Equal(v, []string{"loaded"}) {
 		t.Errorf("%+v, %q", got, v)
 	}
-	if v := f.Values("/buckets/b/keys/changed"); !slices.Equal(v, []string{"newer", "loaded"}) {
+	if v := f.Values("/buckets/b/keys/changed"); !slices.Equal(v, []string{"newer"}) {
 		t.Errorf("%q", v)
 	}
 }
 
-// load omits a context that belongs to another cluster. After 100 rejections, it stops sending
-// contexts.
+// The contexts of a file may belong to another cluster, so load never sends them.
 func TestLoadWithForeignContexts(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	refused := 0
@@ -125,7 +145,7 @@ func TestLoadWithForeignContexts(t *testing.T) {
 	for i := range 1000 {
 		fmt.Fprintf(&in, "{\"key\":\"k%d\",\"context\":\"foreign\",\"value\":\"v\"}\n", i)
 	}
-	if got := clitest.Run(t, in.String(), "load", "b", "-", "--clients", "1"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 1000, ") || refused != 100 {
+	if got := clitest.Run(t, in.String(), "load", "b", "-", "--clients", "1"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 1000, ") || refused != 0 {
 		t.Errorf("%+v, %d refused", got, refused)
 	}
 }

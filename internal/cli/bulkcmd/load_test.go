@@ -97,7 +97,7 @@ func TestLoadReportsFailedLines(t *testing.T) {
 line 3: key "refused": the node rejected the request: the value is larger than 10 bytes
 line 4: the record is longer than 32 MiB, which is the limit for one record
 line 5: key "c": unknown field "valeu"; use --columns to store all fields as one JSON object, or --value FIELD to store one field and ignore the others
-cartwheel: standard input: 4 of 6 records could not be stored; the load stored 2 records, so use --replace when you load the file again, to avoid siblings (--replace keeps only the last record of each key, so check that the file's keys are unique)
+cartwheel: standard input: 4 of 6 records could not be stored
 `
 	progress := regexp.MustCompile(`(?m)^\d+ stored, \d+ failed.*\n`) // progress lines appear on a slow machine
 	if errs := progress.ReplaceAllString(got.Stderr, ""); errs != want {
@@ -178,8 +178,8 @@ func TestLoadReplace(t *testing.T) {
 	if got := f.Values("/buckets/b/keys/k"); len(got) != 1 || got[0] != "two" {
 		t.Errorf("with --replace: %q", got)
 	}
-	clitest.Run(t, fmt.Sprintf(line, "three"), "load", "b", "-")
-	if got := f.Values("/buckets/b/keys/k"); len(got) != 2 {
+	code := clitest.Run(t, fmt.Sprintf(line, "three"), "load", "b", "-").Code
+	if got := f.Values("/buckets/b/keys/k"); code != exit.Failed || len(got) != 1 || got[0] != "two" {
 		t.Errorf("without: %q", got)
 	}
 	clitest.Run(t, "", "delete", "b", "k")

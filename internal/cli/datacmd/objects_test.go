@@ -250,7 +250,10 @@ func TestRejectedRetryLeavesTheOutcomeUnknown(t *testing.T) {
 func TestQuorumErrorListsReplicaErrors(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	text := "R-value unsatisfied: 1/2\nBecause: transport: peer unreachable: 127.0.0.1:1\nBecause: the disk is full\n"
-	f.Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		if strings.Contains(r.URL.Path, "/cluster") {
+			return false
+		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, text)
 		return true

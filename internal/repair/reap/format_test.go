@@ -24,11 +24,11 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "step request",
 		Value: stepRequest{
-			Step: "step", Epoch: 1, Partitions: []uint16{2},
+			Step: "step", Epoch: 1, Partitions: []uint16{2}, Buckets: []uint16{3},
 			Names: [][]byte{[]byte("names")}, ByKey: true,
 		},
 		JSON: `{
-				"step": "step", "number": 1, "partitions": [2], "names": ["bmFtZXM="],
+				"step": "step", "number": 1, "partitions": [2], "buckets": [3], "names": ["bmFtZXM="],
 				"by_key": true
 			}`,
 	},
@@ -68,11 +68,11 @@ var jsonFormats = []formattest.Case{
 		Name: "reaped.json",
 		Value: epochState{
 			Reaped: epochMap{1: 2}, Adopted: true, Corruptions: 3,
-			CorruptPartitions: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6,
+			CorruptPartitions: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6, Buckets: epochMap{7: 8}, AnyBucket: 9,
 		},
 		JSON: `{
 				"reaped": {"1": 2}, "adopted": true, "damage": 3, "damaged": {"4": true},
-				"rewound": 5, "unaccounted": 6
+				"rewound": 5, "unaccounted": 6, "buckets": {"7": 8}, "any_bucket": 9
 			}`,
 	},
 	{

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -22,9 +23,6 @@ type FakeNode struct {
 	Objects map[string]*FakeObject // by escaped path, without /v1
 	Puts    []*http.Request        // the PUT requests received, without their bodies
 	Batches []int                  // the number of lines in each batch
-	// OmitContexts makes batch responses omit the contexts, as a node does that owns none of the
-	// keys.
-	OmitContexts bool
 	// PingStatus is the status for /ping, where 0 means 200. A client pings whenever a response is
 	// late, so pings bypass Intercept.
 	PingStatus int
@@ -104,8 +102,11 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	if code := response.Header().Get("X-Cartwheel-Error-Code"); code != "" {
 		out["code"] = code
 	}
-	if o := f.Objects[objectPath(one)]; o != nil && (l.Op == "get" || len(o.values) == 1 && !f.OmitContexts) {
+	if o := f.Objects[objectPath(one)]; o != nil && (l.Op == "get" || len(o.values) == 1) {
 		out["context"] = o.Context
+		if l.Op == "get" && response.Code < http.StatusBadRequest {
+			o.addValues(out)
+		}
 	}
 	err := json.NewEncoder(w).Encode(out)
 	if err != nil {
@@ -113,9 +114,45 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	}
 }
 
+// addValues adds the object's values to the result of a get in a batch.
+func (o *FakeObject) addValues(result map[string]any) {
+	var siblings []map[string]any
+	for _, v := range o.values {
+		siblings = append(siblings, map[string]any{"content_type": v.header.Get("Content-Type"), "base64": v.body})
+	}
+
+	if len(siblings) == 1 {
+		maps.Copy(result, siblings[0])
+	} else {
+		result["siblings"] = siblings
+	}
+}
+
+// serveLoadStart handles the requests with which a load starts, and reports whether r is one. f.Mu must be held.
+func (f *FakeNode) serveLoadStart(w http.ResponseWriter, r *http.Request) bool {
+	body := `{"cluster":"fake"}`
+	switch path := objectPath(r); {
+	case path == "/cluster", path == "/cluster/reaping":
+	case r.Method == http.MethodGet && strings.HasSuffix(path, "/keys") && r.URL.Query().Get("limit") == "1":
+		body = `{"keys":[]}`
+		for name, o := range f.Objects {
+			if key, isInBucket := strings.CutPrefix(name, path+"/"); isInBucket && len(o.values) > 0 {
+				body = fmt.Sprintf(`{"keys":[%q]}`, key)
+			}
+		}
+	default:
+		return false
+	}
+
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Cartwheel-Receipt", FakeReceipt)
+	_, _ = io.WriteString(w, body)
+	return true
+}
+
 // serveObject handles one request for an object. f.Mu must be held.
 func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {
-	if f.Intercept != nil && f.Intercept(w, r, body) {
+	if f.Intercept != nil && f.Intercept(w, r, body) || f.serveLoadStart(w, r) {
 		return
 	}
 	w.Header().Set("X-Cartwheel-Receipt", FakeReceipt)

@@ -97,7 +97,7 @@ func isConflict(err error) bool {
 }
 
 // matchValues compares the values that a read has returned with those of a record. It reports which of want the key has, and
-// whether it has any other value. If the bucket has a ttl, a value without an expiry time matches any expiry time.
+// whether it has any other value. If the bucket has a ttl, that may have shortened the life of a value.
 func matchValues(have []client.Value, want []itemValue, hasTTL bool) (found []bool, hasOthers bool) {
 	byContent := map[[32]byte][]int{}
 	for n, v := range want {
@@ -119,10 +119,8 @@ func matchValues(have []client.Value, want []itemValue, hasTTL bool) (found []bo
 }
 
 func isSameExpiry(have, want time.Time, hasTTL bool) bool {
-	if want.IsZero() {
-		return have.IsZero() || hasTTL
-	}
-	return have.Sub(want).Abs() < time.Second // A node rounds the time.
+	isEarlier := !have.IsZero() && (want.IsZero() || have.Before(want))
+	return isEarlier && hasTTL || have.Sub(want).Abs() < time.Second // A node rounds the time.
 }
 
 func withLowerCaseMeta(v client.Value) client.Value {

@@ -12,17 +12,15 @@
 //
 // # Guarantees
 //
-// Every record is either stored, or counted as failed with its position in the file and the reason.
+// Every record is either done, or counted as failed with its position in the file and the reason.
+// A load compares each record with its key, unless the bucket was empty. It overwrites a different value
+// only if it is told to replace values, or if that value is still the exported version (compare.go).
 // A write that fails with a transient error is retried with the same request id, so it is stored
-// only once. A value that has the context of an export replaces the exported version, but no newer
-// version. An export that stops early reports the last key that it wrote, and a load can be continued
-// without siblings (resume.go).
+// only once. An export that stops early reports the last key that it wrote. A resumed load verifies
+// every record, and brings back no deleted key (resume.go).
 //
 // A value of a data type is compared with the key's current value, and only the difference is written
 // (typedplan.go). A load or import that is repeated therefore counts nothing twice.
-//
-// In a consistent bucket type, a load or import overwrites a different value only if it is told to
-// replace values, or if that value is still the exported version (consistent.go).
 //
 // An import stores no value from a response whose framing may be wrong (riakexact.go). The rules by which it verifies a
 // bucket and deletes surplus keys are in importrules.go.

@@ -39,16 +39,26 @@ func TestSplitChunk(t *testing.T) {
 }
 
 // The coordinator of a key changes when the client learns the routing table or the n_val, or when a member fails.
-func TestSplitChunkKeepsOrderWhenCoordinatorChanges(t *testing.T) {
-	other, first, second := &loadItem{key: "other"}, &loadItem{key: "k"}, &loadItem{key: "k"}
-	names := []string{"n1", "n2", "n1"}
-	chunks, _ := splitChunk([]*loadItem{other, first, second}, 10, func(string) (name string) {
-		name, names = names[0], names[1:]
-		return name
+func TestRecordsOfAKeyKeepTheirOrderWhenTheCoordinatorChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls int
+		var lines []int
+		l := &Loader{Explain: error.Error, Clients: 4, Batch: 2, FromFile: true}
+		l.coordinator = func(string) string { calls++; return fmt.Sprint(calls % 3) }
+		l.store = func(_ context.Context, items []*loadItem) {
+			time.Sleep(time.Duration(100-items[0].position.Line) * time.Second)
+			for _, i := range items {
+				if i.key == "k0" {
+					lines = append(lines, i.position.Line)
+				}
+			}
+		}
+
+		err := l.Run(t.Context(), newTestReader(t, strings.NewReader(strings.Repeat(numberedLines(0, 3), 10))))
+		if err != nil || len(lines) != 10 || !slices.IsSorted(lines) {
+			t.Errorf("the records of a key were stored in the order %v: %v", lines, err)
+		}
 	})
-	if sent := slices.Concat(chunks...); slices.Index(sent, second) < slices.Index(sent, first) {
-		t.Error("the second record of a key is sent before the first")
-	}
 }
 
 // With StopOnError, every record before the failed record is stored, although the records are not sent in file order.
@@ -131,12 +141,15 @@ func TestBatchesGrowOnlyInAFastLoad(t *testing.T) {
 		"moderate":      {120_000, time.Minute, 250},
 		"fast":          {1_200_000, time.Minute, 500},
 	} {
-		if got := l.batchSize(LoadProgress{Stored: tc.stored, Elapsed: tc.elapsed}); got != tc.want {
-			t.Errorf("%s: the batch size is %d, want %d", name, got, tc.want)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			l.recentlyDone, l.recentSince = tc.stored, time.Now().Add(-tc.elapsed)
+			if got := l.batchSize(); got != tc.want {
+				t.Errorf("%s: the batch size is %d, want %d", name, got, tc.want)
+			}
+		})
 	}
-	l.GrowBatches = false
-	if got := l.batchSize(LoadProgress{Stored: 1_000_000}); got != 100 {
+	l.GrowBatches, l.recentlyDone, l.recentSince = false, 1_000_000, time.Now()
+	if got := l.batchSize(); got != 100 {
 		t.Errorf("a fixed batch size has changed to %d", got)
 	}
 }

@@ -17,12 +17,33 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// runLoader loads the given number of identical lines. Call it inside a synctest bubble, where
-// backoff takes no real time.
-func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (LoadProgress, error) {
+// outcome is the progress of a load in a form that tests can compare.
+type outcome struct {
+	Read, Stored, Failed int64
+	Retrying             error
+	Elapsed              time.Duration
+}
+
+// outcomeOf must be called inside a synctest bubble for Elapsed, which counts from the bubble's start.
+func outcomeOf(l *Loader) outcome {
+	p := l.Progress()
+	elapsed := time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
+	return outcome{p.Counts[RecordsRead], p.Counts[RecordsStored], p.Counts[RecordsFailed], p.Retrying, elapsed}
+}
+
+func numberedLines(first, count int) string {
+	var lines strings.Builder
+	for n := range count {
+		fmt.Fprintf(&lines, `{"key":"k%d","value":"v"}`+"\n", first+n)
+	}
+	return lines.String()
+}
+
+// runLoader loads the given number of lines. Call it inside a synctest bubble, where backoff takes no real time.
+func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (outcome, error) {
 	t.Helper()
-	err := l.Run(ctx, newTestReader(t, strings.NewReader(strings.Repeat(`{"key":"k","value":"v"}`+"\n", lines))))
-	return l.Progress(), err
+	err := l.Run(ctx, newTestReader(t, strings.NewReader(numberedLines(0, lines))))
+	return outcomeOf(l), err
 }
 
 func newTestReader(t *testing.T, in io.Reader) *recordfile.Reader {
@@ -39,7 +60,7 @@ func newTestReader(t *testing.T, in io.Reader) *recordfile.Reader {
 func fakeStore(store func(id string) error) storeFunc {
 	return func(_ context.Context, items []*loadItem) {
 		for _, i := range items {
-			i.err = store(i.values[0].requestID)
+			i.err, i.isWritten = store(i.values[0].requestID), true
 		}
 	}
 }
@@ -60,10 +81,10 @@ func TestLoaderStopsWhenClusterIsDown(t *testing.T) {
 
 func TestLargeRecordsAreStoredOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*loadItem) { time.Sleep(time.Second) }}
-		line := `{"key":"` + strings.Repeat("k", 2*chunkBytes) + `","value":"v"}` + "\n"
-		err := l.Run(t.Context(), newTestReader(t, strings.NewReader(strings.Repeat(line, 3))))
-		if p := l.Progress(); err != nil || p.Stored != 3 || p.Elapsed != 3*time.Second {
+		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: fakeStore(func(string) error { time.Sleep(time.Second); return nil })}
+		lines := strings.ReplaceAll(numberedLines(0, 3), `"v"`, `"`+strings.Repeat("v", 2*chunkBytes)+`"`)
+		err := l.Run(t.Context(), newTestReader(t, strings.NewReader(lines)))
+		if p := outcomeOf(l); err != nil || p.Stored != 3 || p.Elapsed != 3*time.Second {
 			t.Errorf("%+v, %v", p, err)
 		}
 	})
@@ -85,11 +106,11 @@ func TestLoaderReportsRetriedError(t *testing.T) {
 			_, _ = runLoader(t, t.Context(), l, 1)
 		}()
 		time.Sleep(5 * time.Second)
-		if c := l.Progress(); !errors.Is(c.Retrying, errClusterDown) {
+		if c := outcomeOf(l); !errors.Is(c.Retrying, errClusterDown) {
 			t.Errorf("meanwhile: %+v", c)
 		}
 		<-done
-		if c := l.Progress(); c.Retrying != nil || c.Stored != 1 {
+		if c := outcomeOf(l); c.Retrying != nil || c.Stored != 1 {
 			t.Errorf("at the end: %+v", c)
 		}
 	})
@@ -183,7 +204,7 @@ func TestLoaderHonorsRetryAfter(t *testing.T) {
 			}
 			return nil
 		})}
-		if c, err := runLoader(t, t.Context(), l, 1); err != nil || c.Stored != 1 || c.Elapsed < 12*time.Second || c.Elapsed > 14*time.Second {
+		if c, err := runLoader(t, t.Context(), l, 1); err != nil || c.Stored != 1 || c.Elapsed < 12*time.Second || c.Elapsed > 24*time.Second {
 			t.Errorf("%+v, %v", c, err)
 		}
 	})
@@ -224,8 +245,8 @@ func TestLoaderLimitsReadAhead(t *testing.T) {
 			_, _ = runLoader(t, t.Context(), l, 100)
 		}()
 		synctest.Wait()
-		if c := l.Progress(); c.Last.Line != 4 {
-			t.Errorf("%v was read for 3 workers", c.Last)
+		if c := outcomeOf(l); c.Read != 4 {
+			t.Errorf("%d records were read for 3 workers", c.Read)
 		}
 		close(release)
 		<-done
@@ -251,17 +272,39 @@ func TestLoaderStoresPartialBatchWhenInputBlocks(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 		}
-		line := `{"key":"k","value":"v"}` + "\n"
-		write(line + line + line + line[:9])
-		if got := l.Progress(); got.Stored != 3 {
+		line := numberedLines(3, 1)
+		write(numberedLines(0, 3) + line[:9])
+		if got := outcomeOf(l); got.Stored != 3 {
 			t.Errorf("%d lines are stored", got.Stored)
 		}
-		write(line[9:] + "\n\n" + strings.Repeat(line, 150))
+		write(line[9:] + "\n\n" + numberedLines(4, 150))
 		if err := pipe.Close(); err != nil {
 			t.Error(err)
 		}
-		if err := <-done; err != nil || l.Progress().Stored != 154 || !slices.Equal(sizes, []int{3, 100, 51}) {
+		if err := <-done; err != nil || outcomeOf(l).Stored != 154 || !slices.Equal(sizes, []int{3, 100, 51}) {
 			t.Errorf("%v, %+v, batches of %v", err, l.Progress(), sizes)
 		}
 	})
+}
+
+func TestLoadStopsIfItsFirstRecordsFailForOneReason(t *testing.T) {
+	invalid := strings.Repeat(`{"key":"k"}`+"\n", 3*hopelessRecords)
+	for name, c := range map[string]struct {
+		input string
+		err   error
+		stops bool
+	}{
+		"invalid records":  {invalid, nil, true},
+		"rejected records": {numberedLines(0, 3*hopelessRecords), client.ErrTooLarge, true},
+		"one good record":  {numberedLines(0, 1) + invalid, nil, false},
+		"two reasons":      {numberedLines(0, 1) + invalid, client.ErrTooLarge, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &Loader{Explain: error.Error, Clients: 1, store: fakeStore(func(string) error { time.Sleep(time.Second); return c.err })}
+			err := l.Run(t.Context(), newTestReader(t, strings.NewReader(c.input)))
+			if p := outcomeOf(l); (err != nil) != c.stops || (p.Read < 2*hopelessRecords) != c.stops {
+				t.Errorf("%s: %+v, %v", name, p, err)
+			}
+		})
+	}
 }

@@ -36,8 +36,15 @@ func (l *Loader) storeItems(ctx context.Context, items []*loadItem) {
 	for _, i := range items {
 		if i.typed != nil {
 			i.err = l.storeTyped(ctx, i)
-		} else {
-			i.err = l.storer.fitSiblings(ctx, i)
+			continue
+		}
+
+		i.err = l.storer.fitSiblings(ctx, i)
+		if i.err == nil && l.Replace && l.Resume == nil && !i.isExpired() {
+			var needsNoContext bool
+			if needsNoContext, i.err = l.storer.isConsistent(ctx); needsNoContext {
+				i.step = writing
+			}
 		}
 	}
 

@@ -23,3 +23,24 @@ func TestKeyTracker(t *testing.T) {
 		}
 	}
 }
+
+// A load into an empty bucket would otherwise give such a key siblings.
+func TestKeyTrackerNoticesEveryRepeatedKey(t *testing.T) {
+	var keys keyTracker
+	const count = 2 * maxTrackedKeys
+	suspected := 0
+	for i := range count {
+		if keys.add(strconv.Itoa(i), recordfile.Position{}) {
+			suspected++
+		}
+	}
+	if suspected > count/100 {
+		t.Errorf("%d of %d new keys would be read", suspected, count)
+	}
+
+	for i := range count {
+		if !keys.add(strconv.Itoa(i), recordfile.Position{}) {
+			t.Fatalf("the key %d seems to be new", i)
+		}
+	}
+}

@@ -38,8 +38,8 @@ func TestReplacingLoadOutlastsARateLimit(t *testing.T) {
 		}
 
 		err := l.Run(t.Context(), numberedRecords(t, records))
-		if p := l.Progress(); err != nil || p.Stored != records {
-			t.Errorf("the load has stored %d of %d records: %v", p.Stored, records, err)
+		if stored := l.Progress().Counts[bulk.RecordsStored]; err != nil || stored != records {
+			t.Errorf("the load has stored %d of %d records: %v", stored, records, err)
 		}
 	})
 }

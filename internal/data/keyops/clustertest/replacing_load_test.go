@@ -23,12 +23,12 @@ func TestBatchedReplaceLeavesOnlyTheLastRecordOfEachKey(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(3, nodetest.TwoPartitions)[0]
 		c := newClient(m, nil)
-		m.Put("siblings", "b")
 
 		for _, typ := range []string{"", "consistent"} {
 			if failures := loadText(t, c, typ, earlier, false); failures != "" {
 				t.Fatal(failures)
 			}
+			m.Put("siblings", "b")
 			_, err := c.Delete(t.Context(), bucketB(typ).Key("deleted"), client.DeleteOptions{})
 			nodetest.Must(t, err)
 

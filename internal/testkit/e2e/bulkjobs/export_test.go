@@ -2,6 +2,7 @@ package bulkjobs
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -18,7 +19,13 @@ func TestInterruptedExport(t *testing.T) {
 
 	c := startCluster(t)
 	c.load(t, bucket, recordLines(t, e2e.Records{}, keys), "--w=all")
-	c.load(t, bucket, recordLines(t, e2e.Records{Version: 1}, keysWithSiblings), "--w=all")
+
+	var siblings strings.Builder
+	older, newer := e2e.Records{}, e2e.Records{Version: 1}
+	for i := range keysWithSiblings {
+		fmt.Fprintf(&siblings, `{"key":%q,"siblings":[{"value":%q},{"value":%q}]}`+"\n", older.Key(i), older.Value(nil, i), newer.Value(nil, i))
+	}
+	c.load(t, bucket, strings.NewReader(siblings.String()), "--w=all", "--replace")
 
 	uninterrupted, traffic := c.runUninterrupted(t, "export", bucket)
 	want := uninterrupted.Stdout.String()

@@ -42,7 +42,7 @@ func (c commandRunner) checkConsistentLoad(t *testing.T) {
 	}
 	const records = `{"key":"a","value":"one","meta":{"Origin":"x"}}` + "\n" + `{"key_base64":"/w==","value":{"n":2}}` + "\n"
 	load("first", records, "", 0, "stored 2, failed 0")
-	load("first", records, "", 0, "stored 2, failed 0")
+	load("first", records, "", 0, "stored 0, failed 0, unchanged 2")
 	load("first", `{"key":"a","value":"other"}`, "", 1, "use --replace")
 	load("first", `{"key":"s","siblings":[{"value":"1"},{"value":"2"}]}`, "--replace", 1, "only one value")
 	exported, _, _ := c.run(t, consistent("export first")...)
@@ -51,13 +51,13 @@ func (c commandRunner) checkConsistentLoad(t *testing.T) {
 	}
 	load("second", exported, "", 0, "stored 2, failed 0")
 	edited := strings.Replace(exported, `"one"`, `"two"`, 1)
-	load("first", edited, "", 0, "stored 2, failed 0")
-	load("first", edited, "", 0, "stored 2, failed 0")
-	load("first", exported, "", 1, "stored 1, failed 1")
+	load("first", edited, "", 0, "stored 1, failed 0, unchanged 1")
+	load("first", edited, "", 0, "stored 0, failed 0, unchanged 2")
+	load("first", exported, "", 1, "stored 0, failed 1, unchanged 1")
 	c.expect(t, consistent("get first a"), 0, "two")
 	load("first", exported, "--replace", 0, "stored 2, failed 0")
 	c.expect(t, consistent("delete first a"), 0, "")
-	load("first", edited, "", 0, "stored 2, failed 0")
+	load("first", edited, "", 0, "stored 1, failed 0, unchanged 1")
 	c.expect(t, consistent("get first a"), 0, "two")
 }
 

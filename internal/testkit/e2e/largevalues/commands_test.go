@@ -54,7 +54,7 @@ $ cmp resumed value
 $ cartwheel props b max_value_bytes=10
 $ cartwheel put b k small --replace=false
 $ cartwheel export b > siblings.jsonl
-$ cartwheel load b siblings.jsonl || echo refused
+$ cartwheel load b siblings.jsonl --replace || echo refused
 refused
 $ cartwheel export b | cmp - siblings.jsonl
 $ cartwheel delete b k`)

@@ -1,0 +1,221 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/job"
+	"cartwheel/internal/tools/recordfile"
+)
+
+// A loadTrial is one load that is interrupted and resumed, in a bucket of its own.
+type loadTrial struct {
+	t      *testing.T
+	env    *nodetest.Env
+	nodes  []*nodetest.Node
+	random *rand.Rand
+
+	bucket  client.Bucket
+	replace bool
+	lines   []string
+	want    map[string]string // the values after one whole run and the later changes of clients
+	kept    map[string]string // the changes of clients that the resumed load must not undo; "" for a delete
+	target  *nodetest.Node    // the node that the resumed load connects to
+}
+
+const trialRecords = 24
+
+// These changes happen between the interruption and the resumed load.
+var loadTrialChanges = []struct {
+	name        string
+	mustSucceed bool
+	apply       func(tr *loadTrial, otherCluster *nodetest.Node)
+}{
+	{"nothing", true, func(*loadTrial, *nodetest.Node) {}},
+	{"reaping in another bucket", true, func(tr *loadTrial, _ *nodetest.Node) {
+		keys := nodetest.NumberedKeys(tr.bucket.Name, 8)
+		for _, key := range keys {
+			tr.nodes[0].Put(key, "v")
+		}
+		tr.nodes[0].Delete(keys...)
+		tr.env.AwaitReaped(tr.nodes, keys...)
+	}},
+	{"deletes", false, func(tr *loadTrial, _ *nodetest.Node) { tr.changeLoadedKeys("") }},
+	{"reaped deletes", false, func(tr *loadTrial, _ *nodetest.Node) {
+		tr.changeLoadedKeys("")
+		time.Sleep(nodetest.ReapWait)
+	}},
+	{"overwrites", false, func(tr *loadTrial, _ *nodetest.Node) { tr.changeLoadedKeys("newer") }},
+	{"an edited input", false, func(tr *loadTrial, _ *nodetest.Node) {
+		n := tr.random.IntN(len(tr.lines))
+		tr.lines[n] = fmt.Sprintf(`{"key":"k%d","value":"edited"}`, n)
+		tr.want = tr.resultOfOneRun()
+	}},
+	{"another cluster", false, func(tr *loadTrial, other *nodetest.Node) { tr.target = other }},
+}
+
+func TestResumedLoadGivesTheResultOfOneRunOrFails(t *testing.T) {
+	for _, typ := range []string{"", "consistent"} {
+		for _, replace := range []bool{false, true} {
+			t.Run(fmt.Sprintf("type=%s,replace=%t", typ, replace), func(t *testing.T) {
+				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+					nodes, other := env.StartCluster(3, nodetest.TwoPartitions, nodetest.FastReaping), env.Start(env.Config("other", 9, 1))
+					env.AwaitSettled(other)
+
+					for seed := range 4 * len(loadTrialChanges) {
+						tr := &loadTrial{
+							t: t, env: env, nodes: nodes, target: nodes[1], random: rand.New(rand.NewPCG(uint64(seed), 0)),
+							bucket: client.Bucket{Type: typ, Name: fmt.Sprint("seed", seed)}, replace: replace, kept: map[string]string{},
+						}
+						tr.run(seed, other)
+					}
+				})
+			})
+		}
+	}
+}
+
+func (tr *loadTrial) run(seed int, otherCluster *nodetest.Node) {
+	for n := range trialRecords {
+		if tr.replace && n%4 == 3 {
+			tr.lines = append(tr.lines, fmt.Sprintf(`{"key":"k%d","value":"v%d"}`, tr.random.IntN(n), n))
+		} else {
+			tr.lines = append(tr.lines, fmt.Sprintf(`{"key":"k%d","value":"v%d"}`, n, n))
+		}
+	}
+	tr.want = tr.resultOfOneRun()
+
+	change := loadTrialChanges[seed%len(loadTrialChanges)]
+	isKilled := seed%2 == 0
+	from := tr.interrupt(isKilled)
+	change.apply(tr, otherCluster)
+
+	l := tr.newLoader(newClient(tr.target, nil))
+	l.Resume = &from
+	err := l.Run(tr.t.Context(), tr.input())
+	failures, _ := l.Failures()
+	hasSucceeded := err == nil && len(failures) == 0
+
+	got := tr.values(tr.nodes[0])
+	describe := fmt.Sprintf("seed %d, after %s: the load has ended with %v and %q", seed, change.name, err, failures)
+	if change.mustSucceed && !hasSucceeded {
+		tr.t.Error(describe)
+	}
+	if hasSucceeded && !maps.Equal(got, tr.want) {
+		tr.t.Errorf("%s, and the bucket has %v, want %v", describe, got, tr.want)
+	}
+	for key, value := range tr.kept {
+		if got[key] != value {
+			tr.t.Errorf("%s, and %s has the value %q, want %q", describe, key, got[key], value)
+		}
+	}
+	if tr.target == otherCluster && (!errors.Is(err, job.ErrOtherCluster) || len(tr.values(otherCluster)) > 0) {
+		tr.t.Errorf("%s in the other cluster", describe)
+	}
+}
+
+func (tr *loadTrial) newLoader(c *client.Client) *bulk.Loader {
+	return &bulk.Loader{Client: c, Bucket: tr.bucket, Replace: tr.replace, Clients: 3, Batch: 2, FromFile: true, Explain: error.Error}
+}
+
+func (tr *loadTrial) input() *recordfile.Reader {
+	in, err := recordfile.NewReader(strings.NewReader(strings.Join(tr.lines, "\n")), recordfile.Options{})
+	nodetest.Must(tr.t, err)
+	return in
+}
+
+func (tr *loadTrial) resultOfOneRun() map[string]string {
+	values := map[string]string{}
+	in := tr.input()
+	for range tr.lines {
+		r, err := in.Next()
+		nodetest.Must(tr.t, err)
+		values[r.Key] = string(r.Values[0].Body)
+	}
+	return values
+}
+
+// interrupt cancels a load at a drawn request. A killed load leaves only the position that it has printed at its start.
+func (tr *loadTrial) interrupt(isKilled bool) (from job.Position) {
+	ctx, cancel := context.WithCancel(tr.t.Context())
+	defer cancel()
+
+	var left atomic.Int64
+	left.Store(int64(4 + tr.random.IntN(trialRecords/2-4)))
+	l := tr.newLoader(newClient(tr.nodes[0], func() error {
+		if left.Add(-1) == 0 {
+			cancel()
+		}
+		return nil
+	}))
+	l.OnChunk = func() {
+		from, _, _ = l.Position()
+		l.OnChunk = nil
+	}
+
+	if err := l.Run(ctx, tr.input()); !errors.Is(err, context.Canceled) {
+		tr.t.Fatalf("the load has ended with %v", err)
+	}
+	if !isKilled {
+		from, _, _ = l.Position()
+	}
+	time.Sleep(time.Second) // The cluster finishes the requests in flight.
+	return from
+}
+
+// changeLoadedKeys overwrites some of the keys whose last record is stored, or deletes them if value is empty.
+func (tr *loadTrial) changeLoadedKeys(value string) {
+	loaded := tr.values(tr.nodes[0])
+	for _, key := range slices.Sorted(maps.Keys(loaded)) {
+		if loaded[key] != tr.want[key] || tr.random.IntN(2) == 0 {
+			continue
+		}
+
+		// Without a request id, the tombstone can be reaped at once.
+		path := "/v1/types/" + tr.typeName() + "/buckets/" + tr.bucket.Name + "/keys/" + key
+		if tr.kept[key] = value; value == "" {
+			tr.nodes[2].Want(http.StatusNoContent, "DELETE", path, "")
+			delete(tr.want, key)
+		} else {
+			tr.nodes[2].Want(http.StatusNoContent, "PUT", path, value)
+			tr.want[key] = value
+		}
+	}
+}
+
+func (tr *loadTrial) typeName() string {
+	if tr.bucket.Type == "" {
+		return "default"
+	}
+	return tr.bucket.Type
+}
+
+// values returns the values of the trial's keys. Siblings are joined, even if they are identical.
+func (tr *loadTrial) values(m *nodetest.Node) map[string]string {
+	c := newClient(m, nil).RiakAPI()
+	values := map[string]string{}
+	for _, key := range nodetest.NumberedKeys("k", trialRecords) {
+		o, err := c.Get(tr.t.Context(), tr.bucket.Key(key), client.GetOptions{Resolve: client.ResolveSiblings})
+		if s, ok := errors.AsType[*client.StatusError](err); errors.Is(err, client.ErrNotFound) || ok && s.Status == http.StatusNotFound {
+			continue
+		}
+
+		nodetest.Must(tr.t, err)
+		for _, v := range o.Values {
+			values[key] += string(v.Body)
+		}
+	}
+	return values
+}
