@@ -1742,6 +1742,7 @@ paths:
           schema:
             default: default
             type: string
+        - $ref: '#/components/parameters/timeout'
       responses:
         "200":
           content:
@@ -1778,6 +1779,7 @@ paths:
           schema:
             default: default
             type: string
+        - $ref: '#/components/parameters/timeout'
       responses:
         "200":
           content:

@@ -33,24 +33,26 @@ func (l *Loader) isBucketEmpty(ctx context.Context) bool {
 
 // storeItems makes one attempt to finish items, whose keys must differ. It sets the err field of each.
 func (l *Loader) storeItems(ctx context.Context, items []*loadItem) {
-	for _, i := range items {
-		if i.typed != nil {
-			i.err = l.storeTyped(ctx, i)
-			continue
-		}
+	isConsistent, err := l.storer.isConsistent(ctx)
+	needsNoRead := isConsistent && l.Replace && l.Resume == nil // Such a write needs no context.
 
-		i.err = l.storer.fitSiblings(ctx, i)
-		if i.err == nil && l.Replace && l.Resume == nil && !i.isExpired() {
-			var needsNoContext bool
-			if needsNoContext, i.err = l.storer.isConsistent(ctx); needsNoContext {
-				i.step = writing
-			}
+	for _, i := range items {
+		switch {
+		case err != nil:
+			i.err = err
+		case i.typed != nil:
+			i.err = l.storeTyped(ctx, i)
+		default:
+			i.err = l.storer.fitSiblings(ctx, i, isConsistent)
+		}
+		if needsNoRead && !i.isExpired() {
+			i.step = writing
 		}
 	}
 
-	l.compareItems(ctx, itemsAt(items, comparing))
-	l.writeItems(ctx, itemsAt(items, writing))
-	l.compareItems(ctx, itemsAt(items, verifying))
+	l.compareItems(ctx, itemsAt(items, comparing), isConsistent)
+	l.writeItems(ctx, itemsAt(items, writing), isConsistent)
+	l.compareItems(ctx, itemsAt(items, verifying), isConsistent)
 }
 
 // itemsAt returns the plain items that have reached a step without an error.
@@ -66,12 +68,12 @@ type keyState struct {
 }
 
 // compareItems reads the keys of items, and moves each item to its next step.
-func (l *Loader) compareItems(ctx context.Context, items []*loadItem) {
+func (l *Loader) compareItems(ctx context.Context, items []*loadItem, isConsistent bool) {
 	if len(items) == 0 {
 		return
 	}
 
-	states := l.readKeys(ctx, items)
+	states := l.readKeys(ctx, items, isConsistent)
 	var mayBeReaped bool
 	var err error
 	if slices.ContainsFunc(states, func(s keyState) bool { return !s.exists }) {
@@ -132,15 +134,18 @@ func (l *Loader) describe(i *loadItem) comparison {
 
 // readKeys returns the states of the items' keys, or else sets an item's err field. It reads a majority of the owners,
 // because a smaller quorum could miss a value.
-func (l *Loader) readKeys(ctx context.Context, items []*loadItem) []keyState {
-	quorum := strictQuorum()
-	quorum.Timeout = l.Put.Timeout
+func (l *Loader) readKeys(ctx context.Context, items []*loadItem, isConsistent bool) []keyState {
+	opts := client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings}
+	if isConsistent {
+		opts = client.GetOptions{} // A node would warn that these options have no effect.
+	}
+	opts.Timeout = l.Put.Timeout
 
 	gets := make([]client.BatchOp, len(items))
 	for n, i := range items {
 		gets[n] = client.BatchOp{Kind: client.BatchGet, Key: i.key}
 	}
-	batch := client.BatchOptions{Quorum: quorum, Resolve: client.ResolveSiblings, ReadLimit: batchReadLimit, Scan: true}
+	batch := client.BatchOptions{Quorum: opts.Quorum, Resolve: opts.Resolve, ReadLimit: batchReadLimit, Scan: true}
 	results, _ := l.storer.client.BatchDo(ctx, l.Bucket, gets, batch) // Each result has its error.
 
 	states := make([]keyState, len(items))
@@ -155,7 +160,7 @@ func (l *Loader) readKeys(ctx context.Context, items []*loadItem) []keyState {
 		if l.Replace && l.Resume == nil && !i.exceedsObjectLimit() {
 			read = l.storer.client.Head // The old values may be large, and do not matter.
 		}
-		states[n], i.err = newKeyState(read(ctx, l.Bucket.Key(i.key), client.GetOptions{Quorum: quorum, Resolve: client.ResolveSiblings}))
+		states[n], i.err = newKeyState(read(ctx, l.Bucket.Key(i.key), opts))
 	}
 	return states
 }
@@ -176,14 +181,8 @@ func newKeyState(o *client.Object, readErr error) (keyState, error) {
 }
 
 // writeItems writes items, and moves those that succeed to their next step.
-func (l *Loader) writeItems(ctx context.Context, items []*loadItem) {
-	if len(items) == 0 {
-		return
-	}
-
-	isConsistent, err := l.storer.isConsistent(ctx)
+func (l *Loader) writeItems(ctx context.Context, items []*loadItem, isConsistent bool) {
 	for _, i := range items {
-		i.err = err
 		if i.exceedsObjectLimit() {
 			i.err = errSiblingsTooLarge
 		}

@@ -202,12 +202,12 @@ func (tr *loadTrial) typeName() string {
 	return tr.bucket.Type
 }
 
-// values returns the values of the trial's keys. Siblings are joined, even if they are identical.
+// values returns the values of the trial's keys. Siblings are joined.
 func (tr *loadTrial) values(m *nodetest.Node) map[string]string {
 	c := newClient(m, nil).RiakAPI()
 	values := map[string]string{}
 	for _, key := range nodetest.NumberedKeys("k", trialRecords) {
-		o, err := c.Get(tr.t.Context(), tr.bucket.Key(key), client.GetOptions{Resolve: client.ResolveSiblings})
+		o, err := c.Get(tr.t.Context(), tr.bucket.Key(key), client.GetOptions{})
 		if s, ok := errors.AsType[*client.StatusError](err); errors.Is(err, client.ErrNotFound) || ok && s.Status == http.StatusNotFound {
 			continue
 		}
@@ -218,4 +218,38 @@ func (tr *loadTrial) values(m *nodetest.Node) map[string]string {
 		}
 	}
 	return values
+}
+
+func TestResumedLoadBringsBackNoDeletedCounter(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions, nodetest.FastReaping)[0]
+		tr := &loadTrial{t: t, bucket: bucketB("counters"), lines: []string{`{"key":"k","datatype":"counter","value":5}`}}
+
+		var start job.Position
+		first := tr.newLoader(newClient(m, nil))
+		first.OnChunk = func() {
+			start, _, _ = first.Position()
+			first.OnChunk = nil
+		}
+		nodetest.Must(t, first.Run(t.Context(), tr.input()))
+
+		resume := func() (job.Progress, error) {
+			l := tr.newLoader(first.Client)
+			l.Resume = &start
+			err := l.Run(t.Context(), tr.input())
+			return l.Progress(), err
+		}
+		if p, err := resume(); err != nil || p.Counts[bulk.RecordsUnchanged] != 1 {
+			t.Errorf("before the delete: %v, %v", p.Counts, err)
+		}
+
+		m.Want(http.StatusNoContent, "DELETE", "/types/counters/buckets/b/keys/k", "")
+		for _, pause := range []time.Duration{0, nodetest.ReapWait} {
+			time.Sleep(pause)
+			if p, err := resume(); p.Counts[bulk.RecordsFailed] != 1 || (err != nil) != (pause > 0) {
+				t.Errorf("%v after the delete: %v, %v", pause, p.Counts, err)
+			}
+			m.Want(http.StatusNotFound, "GET", "/types/counters/buckets/b/datatypes/k", "")
+		}
+	})
 }
