@@ -71,8 +71,9 @@ var jsonFormats = []formattest.Case{
 			CorruptPartitions: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6, Buckets: epochMap{7: 8}, AnyBucket: 9,
 		},
 		JSON: `{
-				"reaped": {"1": 2}, "adopted": true, "damage": 3, "damaged": {"4": true},
-				"rewound": 5, "unaccounted": 6, "buckets": {"7": 8}, "any_bucket": 9
+				"reaped": {"1": 2}, "buckets": {"7": 8}, "any_bucket": 9,
+				"adopted": true, "damage": 3, "damaged": {"4": true},
+				"rewound": 5, "unaccounted": 6
 			}`,
 	},
 	{

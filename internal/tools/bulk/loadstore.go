@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/vclock"
 )
 
 // This file reads the keys of a load's records, and writes what [comparison.decide] asks for.
@@ -107,7 +106,7 @@ func (l *Loader) compareItem(ctx context.Context, i *loadItem, key keyState, may
 	c := l.describe(i)
 	c.hasValue, c.mayBeReaped = key.exists, mayBeReaped
 	c.isEqual, c.isPart = isPart && isComplete, isPart && !isComplete
-	c.isExported = i.exported != "" && vclock.PlainContext(i.exported) == vclock.PlainContext(key.context)
+	c.isExported = i.exported != "" && i.exported == key.context
 	c.replace = c.replace && !(c.isEqual && i.exceedsObjectLimit()) // Such values could not be written again.
 
 	next, err := c.decide()
