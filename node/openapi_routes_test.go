@@ -425,6 +425,7 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(200, m, "/readyz?quorum=true", "")
 		d.send(400, m, "/readyz?quorum=2", "")
 		d.send(400, m, "/cluster/explain", "")
+		d.send(400, m, "/cluster/reaping", "")
 		d.send(404, m, "/cluster/explain?bucket=b&key=k&type=U", "")
 		d.send(414, m, "/cluster/explain?bucket=b&key="+longName, "")
 		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones", "/cluster/reaping?bucket=b"} {
