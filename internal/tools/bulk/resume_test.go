@@ -98,3 +98,15 @@ func TestResumedLoadStoresTheDeniedAndUnavailableRecords(t *testing.T) {
 		}
 	}
 }
+
+// The interrupted load may have stored the record that the edit has removed.
+func TestResumeNoticesAnEditOfUnfinishedRecords(t *testing.T) {
+	input := numberedLines(0, 3)
+	from, _, _ := loadWith(t, &Loader{}, input, errClusterDown)
+
+	for _, edited := range []string{strings.Replace(input, "k1", "other", 1), numberedLines(0, 2)} {
+		if _, _, err := loadWith(t, &Loader{Resume: from}, edited, nil); !errors.Is(err, errOtherSentRecords) {
+			t.Errorf("%q: got %v", edited, err)
+		}
+	}
+}

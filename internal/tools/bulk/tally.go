@@ -28,9 +28,10 @@ const hopelessRecords = 100
 
 // tally holds the outcomes that are not counters. Loader.mu guards it during Run.
 type tally struct {
-	last     recordfile.Position // of the last record that was read
-	keys     keyTracker
-	failures failureGroups
+	last      recordfile.Position // of the last record that was read
+	lastValid point               // follows the last valid record that was read
+	keys      keyTracker
+	failures  failureGroups
 	// changed has the records of a resumed load with Replace whose keys have other values. Each fails at the end, unless
 	// a later record has the same key.
 	changed       map[string]recordfile.Position
@@ -52,11 +53,13 @@ func newTally() tally {
 }
 
 // noteRead counts a record that was read, and reports whether an earlier record may have had its key.
-func (l *Loader) noteRead(in Source, r *recordfile.Record) (mayRepeat bool) {
+func (l *Loader) noteRead(in Source, r *recordfile.Record, isValid bool) (mayRepeat bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.last = r.Position
+	if l.last = r.Position; isValid {
+		l.lastValid = l.read
+	}
 	l.runner.Update(func(p *job.Progress) {
 		p.Counts[RecordsRead]++
 		if !l.lastDone.IsZero() { // Until then, the bytes are only queued, and would give a wrong estimate.

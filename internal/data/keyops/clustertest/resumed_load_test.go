@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -29,6 +30,7 @@ type loadTrial struct {
 
 	bucket  client.Bucket
 	replace bool
+	isFile  bool // the input has a checksum, which a stream lacks
 	lines   []string
 	want    map[string]string // the values after one whole run and the later changes of clients
 	kept    map[string]string // the changes of clients that the resumed load must not undo; "" for a delete
@@ -99,6 +101,7 @@ func (tr *loadTrial) run(seed int, otherCluster *nodetest.Node) {
 
 	change := loadTrialChanges[seed%len(loadTrialChanges)]
 	isKilled := seed%2 == 0
+	tr.isFile = isKilled // Nothing records what a killed load of a stream has read after it printed its position.
 	from := tr.interrupt(isKilled)
 	change.apply(tr, otherCluster)
 
@@ -127,7 +130,11 @@ func (tr *loadTrial) run(seed int, otherCluster *nodetest.Node) {
 }
 
 func (tr *loadTrial) newLoader(c *client.Client) *bulk.Loader {
-	return &bulk.Loader{Client: c, Bucket: tr.bucket, Replace: tr.replace, Clients: 3, Batch: 2, FromFile: true, Explain: error.Error}
+	l := &bulk.Loader{Client: c, Bucket: tr.bucket, Replace: tr.replace, Clients: 3, Batch: 2, FromFile: true, Explain: error.Error}
+	if tr.isFile {
+		l.FileSum = crc32.ChecksumIEEE([]byte(strings.Join(tr.lines, "\n")))
+	}
+	return l
 }
 
 func (tr *loadTrial) input() *recordfile.Reader {
