@@ -32,8 +32,16 @@ var (
 
 // ClusterID returns the id of the cluster that c is connected to. Any token may read it.
 func (r *Runner) ClusterID(ctx context.Context, retryFor time.Duration, c *client.Client) (string, error) {
-	var view *client.Cluster
-	err := r.Retry(ctx, retryFor, func() (err error) {
+	view, err := r.Cluster(ctx, retryFor, c)
+	if err != nil {
+		return "", err
+	}
+	return view.ID, nil
+}
+
+// Cluster is like ClusterID, but returns a node's whole view of the cluster.
+func (r *Runner) Cluster(ctx context.Context, retryFor time.Duration, c *client.Client) (view *client.Cluster, err error) {
+	err = r.Retry(ctx, retryFor, func() (err error) {
 		view, err = c.Cluster(ctx)
 		if errors.Is(err, client.ErrUnreachable) && r.served.Load() == 0 {
 			return Permanent(err) // The endpoint is probably mistyped.
@@ -43,10 +51,7 @@ func (r *Runner) ClusterID(ctx context.Context, retryFor time.Duration, c *clien
 		}
 		return err
 	})
-	if err != nil {
-		return "", err
-	}
-	return view.ID, nil
+	return view, err
 }
 
 // HashInput returns the Input of a position whose job is described by fields.
