@@ -35,8 +35,8 @@ func TestCommandsFailAgainstAMaintenancePage(t *testing.T) {
 func TestReadingCommandsUseTheLastPrefix(t *testing.T) {
 	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "n=3")
-		if strings.HasSuffix(r.URL.Path, "/props") {
-			_, _ = io.WriteString(w, `{"props":{"n_val":3}}`)
+		if strings.HasSuffix(r.URL.Path, "/props") || strings.HasSuffix(r.URL.Path, "/cluster") {
+			_, _ = io.WriteString(w, `{"cluster":"stub","props":{"n_val":3}}`)
 			return
 		}
 		http.Error(w, "got the prefix "+r.FormValue("prefix"), http.StatusBadRequest)

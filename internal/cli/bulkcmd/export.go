@@ -1,7 +1,7 @@
 package bulkcmd
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/job"
 	"cartwheel/internal/tools/recordfile"
 )
 
@@ -20,9 +21,9 @@ import (
 // lines.
 func newExportCmd(remote *connect.Remote) *cobra.Command {
 	var (
-		key   client.Key
-		after string
-		e     bulk.Exporter
+		key    client.Key
+		resume string
+		e      bulk.Exporter
 	)
 	cmd := &cobra.Command{
 		Use:   "export BUCKET",
@@ -34,8 +35,11 @@ set, map or sketch has the data type and the value as JSON. On a terminal, all c
 are written as JSON escapes.
 
 An export is not a snapshot, so it may or may not include keys that are written or deleted while it
-runs. Tombstones, bucket properties and write timestamps are not exported. If an export fails, it
-prints the key after which you can resume with --after.
+runs. Tombstones, bucket properties and write timestamps are not exported.
+
+An incomplete export ends with a line that "cartwheel load" rejects. If the export has stopped early,
+delete that line, and resume with the flags that the export has printed. The exit code is 7 if the
+export has reached the end, but has skipped keys or may have missed writes.
 
 See docs/develop/import-export.md.`,
 		Example: `  cartwheel export fruit > fruit.jsonl
@@ -47,15 +51,21 @@ See docs/develop/import-export.md.`,
 				return exit.Usagef("--retry-for %v must not be negative", e.RetryFor)
 			}
 			e.Bucket = client.Bucket{Type: key.Type, Name: args[0]}
-			if after != "" {
-				e.List.Start = after + "\x00" // the smallest name that sorts after it
+			if cmd.Flags().Changed("resume") {
+				position, err := job.ParsePosition(resume)
+				if err != nil {
+					return exit.Usagef("--resume: %v", err)
+				}
+				e.Resume = &position
 			}
+
+			e.MayMissWrites = func() bool { return remote.CheckComplete() != nil }
 			remote.OnLocalScan = e.NoteZone
 			err := remote.WithClient(func(c *client.Client) error {
 				e.Client = c
 				return runExport(cmd, &e)
 			})
-			if err == nil && e.Progress().Keys == 0 {
+			if err == nil && e.Progress().Counts[bulk.Exported] == 0 {
 				remote.NoteIfBucketIsElsewhere(cmd.Context(), e.Bucket)
 			}
 			return err
@@ -63,7 +73,8 @@ See docs/develop/import-export.md.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&e.List.Prefix, "prefix", "", "export only keys that start with this prefix")
-	f.StringVar(&after, "after", "", "export only keys that sort after this key, to resume an export")
+	f.StringVar(&e.After, "after", "", "export only keys that sort after this key, to resume an export")
+	f.StringVar(&resume, "resume", "", "`position` that a failed export has printed; refuses another cluster, bucket or --after")
 	f.DurationVar(&e.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	cmdutil.AddScopeFlag(f, &e.List.Scope)
 	cmdutil.AddRequestFlags(f, &key, &e.Read.Quorum)
@@ -75,39 +86,48 @@ See docs/develop/import-export.md.`,
 // error. After a failure, the summary says how to resume, if the last key is printable.
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
-	out := bufio.NewWriterSize(output.ForStoredText(cmd.OutOrStdout()), 64<<10)
+	out := recordfile.NewBuffer(output.ForStoredText(cmd.OutOrStdout()))
 	e.Out = recordfile.NewWriter(out)
 	stop := func() {}
 	// On a terminal, the progress display would be mixed with the exported lines.
 	if !output.IsTerminal(cmd.OutOrStdout()) {
-		stop = output.ShowTextProgress(stderr, func() string { return formatExportProgress(e.Progress()) })
+		stop = showJob(stderr, e.Progress, formatExportProgress)
 	}
 	err := e.Run(cmd.Context())
 	stop()
 	if failed := out.Flush(); failed != nil { // Flush also returns the error of an earlier write
 		return fmt.Errorf("the export is incomplete because its output could not be written: %w", failed)
 	}
+
 	p := e.Progress()
 	text := formatExportProgress(p)
-	if err != nil && !p.Complete {
+	if err != nil {
 		text += "; the export is incomplete"
-		if last := output.Printable(p.Last); last != "" && last == p.Last {
-			text += ". To resume, use --after " + output.ShellQuote(last)
-		}
+	}
+	if after, position, ok := e.ResumePoint(); err != nil && ok && output.Printable(after) == after {
+		text += fmt.Sprintf(". To resume, delete its last line, and use --after %s --resume %s", output.ShellQuote(after), position)
 	}
 	output.Warn(stderr, "%s", text)
-	if p.Oversized > 0 {
+
+	if n := p.Counts[bulk.Oversized]; n > 0 {
 		output.Warn(stderr, `warning: the export has %s with more than 16 MiB of siblings, starting with %q; "cartwheel load" cannot `+
-			"store different siblings of that size, so merge them and export again, or take a backup", output.Plural(p.Oversized, "key"), p.FirstOversized)
+			"store different siblings of that size, so merge them and export again, or take a backup", output.Plural(n, "key"), e.FirstOversized)
+	}
+	if errors.Is(err, bulk.ErrExportHasGaps) {
+		exit.Report(stderr, err)
+		return exit.Code(exit.Partial)
 	}
 	return err
 }
 
 // formatExportProgress describes how many keys have been exported.
-func formatExportProgress(p bulk.ExportProgress) string {
-	s := "exported " + output.Plural(p.Keys, "key")
-	if p.Siblings > 0 {
-		s += fmt.Sprintf(", %d with siblings", p.Siblings)
+func formatExportProgress(p job.Progress) string {
+	s := "exported " + output.Plural(p.Counts[bulk.Exported], "key")
+	if n := p.Counts[bulk.WithSiblings]; n > 0 {
+		s += fmt.Sprintf(", %d with siblings", n)
+	}
+	if n := p.Counts[bulk.Unexportable]; n > 0 {
+		s += fmt.Sprintf(", and skipped %d", n)
 	}
 	return s
 }

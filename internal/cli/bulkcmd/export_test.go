@@ -3,11 +3,16 @@ package bulkcmd_test
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"path"
+	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/cli"
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/clitest"
 )
 
@@ -35,18 +40,71 @@ func TestExportWritesKeysInOrder(t *testing.T) {
 	clitest.Run(t, "", "export", "b", "--after", "k2998").Expect(t, "the rest", 0, `{"key":"k2999","context":"c","value":"k2999"}`+"\n", "exported 1 key\n")
 }
 
-// A failed export must write only complete lines, and report the last exported key.
+// A failed export must write only complete lines, end with an error line, and say how to resume.
 func TestFailedExportReportsWhereToResume(t *testing.T) {
+	var isRepaired atomic.Bool
 	clitest.ServeBucket(t, manyKeys(1000), "siblings", func(key string) string {
-		if key == "k0500" {
+		if key == "k0500" && !isRepaired.Load() {
 			return `{"key":"k0500","status":503,"error":"R-value unsatisfied: 1/2"}`
 		}
 		return ""
 	})
 	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
-	if got.Code != exit.Quorum || strings.Count(got.Stdout, "\n") != 500 || !strings.HasSuffix(got.Stdout, `"value":"k0499"}`+"\n") ||
-		!strings.Contains(got.Stderr, "exported 500 keys; the export is incomplete. To resume, use --after k0499\ncartwheel: quorum not reached: R-value unsatisfied: 1/2") {
-		t.Errorf("%d lines, %+v", strings.Count(got.Stdout, "\n"), clitest.Result{Code: got.Code, Stdout: "", Stderr: got.Stderr})
+	records, errorLine, _ := strings.Cut(got.Stdout, `{"error":"the export is incomplete: `)
+	advice := regexp.MustCompile(`exported 500 keys; the export is incomplete. To resume, delete its last line, and use ` +
+		`--after k0499 --resume (\S+)\ncartwheel: quorum not reached: R-value unsatisfied: 1/2`).FindStringSubmatch(got.Stderr)
+	hasAllRecords := strings.Count(records, "\n") == 500 && strings.HasSuffix(records, `"value":"k0499"}`+"\n")
+	if got.Code != exit.Quorum || !hasAllRecords || strings.Count(errorLine, "\n") != 1 || advice == nil {
+		t.Fatalf("%d lines, %+v", strings.Count(got.Stdout, "\n"), clitest.Result{Code: got.Code, Stdout: errorLine, Stderr: got.Stderr})
+	}
+
+	isRepaired.Store(true)
+	for _, c := range []struct {
+		args string
+		code int
+		text string
+	}{
+		{"b --after k0499", exit.OK, "exported 500 keys"},
+		{"b --after k0500", exit.Failed, "another input"},
+		{"b", exit.Failed, "another input"},
+		{"b --after k0499 --prefix k06", exit.Failed, "another input"},
+		{"other --after k0499", exit.Failed, "another input"},
+	} {
+		got := clitest.Run(t, "", append([]string{"export", "--resume", advice[1]}, strings.Fields(c.args)...)...)
+		if got.Code != c.code || !strings.Contains(got.Stderr, c.text) {
+			t.Errorf("%s: exit code %d, %s", c.args, got.Code, got.Stderr)
+		}
+	}
+}
+
+func TestExportWithGapsFinishes(t *testing.T) {
+	for name, c := range map[string]struct{ warning, metadata, want string }{
+		"a skipped key": {"", "\xff", `key \"a\": the metadata`},
+		"missed writes": {coverage.MissedWritesWarning, "m", "unreachable members"},
+	} {
+		node := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
+			switch path.Base(r.URL.Path) {
+			case "keys":
+				w.Header().Set("X-Cartwheel-Warning", c.warning)
+				fmt.Fprint(w, `{"keys":["a","b"]}{"keys":[]}`)
+			case "batch": // The garbled metadata makes the export read the key alone.
+				fmt.Fprintln(w, `{"key":"a","status":200,"context":"c","value":"v","meta":{"m":"\ufffd"}}`)
+				fmt.Fprintln(w, `{"key":"b","status":200,"context":"c","value":"v"}`)
+			case "a":
+				w.Header().Set("X-Riak-Vclock", "c")
+				w.Header().Set("X-Riak-Meta-M", c.metadata)
+			default:
+				fmt.Fprint(w, `{"cluster":"stub","props":{}}`)
+			}
+		}))
+
+		got := clitest.Run(t, "", "export", "b", "--endpoint", node.URL)
+		lines := strings.Split(strings.TrimSpace(got.Stdout), "\n")
+		marksGap := strings.Contains(lines[0], c.want) && strings.HasPrefix(lines[len(lines)-1], `{"error":`)
+		if got.Code != exit.Partial || !marksGap || !strings.Contains(got.Stdout, `{"key":"b"`) || strings.Contains(got.Stderr, "--after") {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }
 

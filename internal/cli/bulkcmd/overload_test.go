@@ -13,9 +13,10 @@ import (
 // The node refuses each kind of request more often than the client retries it.
 func TestExportOutlastsAnOverload(t *testing.T) {
 	bodies := map[string]string{
-		"props": `{"props":{}}`,
-		"keys":  `{"keys":["k"]}{"keys":[]}`,
-		"batch": `{"key":"k","status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":"v"}`,
+		"cluster": `{"cluster":"stub"}`,
+		"props":   `{"props":{}}`,
+		"keys":    `{"keys":["k"]}{"keys":[]}`,
+		"batch":   `{"key":"k","status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":"v"}`,
 	}
 	var mu sync.Mutex
 	refusals := map[string]int{}

@@ -107,6 +107,8 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
+		case strings.HasSuffix(r.URL.Path, "/cluster"):
+			_, _ = io.WriteString(w, `{"cluster":"stub"}`)
 		case strings.HasSuffix(r.URL.Path, "/props"):
 			_, _ = fmt.Fprintf(w, `{"props":{"resolve":%q}}`, props)
 		case strings.HasSuffix(r.URL.Path, "/keys"):

@@ -25,7 +25,8 @@
 // An import stores no value from a response whose framing may be wrong (riakexact.go). The rules by which it verifies a
 // bucket and deletes surplus keys are in importrules.go.
 //
-// An export is not a snapshot, because each object is read at a different time.
+// An export is not a snapshot, because each object is read at a different time. The output of an incomplete export has a
+// line that a Loader rejects (exportend.go).
 //
 // # Limits
 //

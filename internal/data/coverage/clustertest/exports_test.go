@@ -37,11 +37,11 @@ func TestExportThroughTwoZonesSkipsNoListedKey(t *testing.T) {
 			nodetest.Must(t, err)
 			defer e.Client.Close()
 			err = e.Run(t.Context())
-			return e.Progress().Keys, err
+			return e.Progress().Counts[bulk.Exported], err
 		}
-		_, err := export("")
+		_, err := export(client.ScopeLocal)
 		nodetest.WantErrorWith(t, err, "use endpoints in one zone")
-		if keys, err := export(client.ScopeCluster); keys != 1 || err != nil {
+		if keys, err := export(""); keys != 1 || err != nil {
 			t.Errorf("the export of all zones has %d keys: %v", keys, err)
 		}
 	})

@@ -55,8 +55,8 @@ func TestExportOutlastsARateLimit(t *testing.T) {
 
 		e := bulk.Exporter{Client: c, Bucket: bucketB(""), RetryFor: time.Minute, Out: recordfile.NewWriter(io.Discard)}
 		err := e.Run(t.Context())
-		if p := e.Progress(); err != nil || p.Keys != records {
-			t.Errorf("the export has written %d of %d keys: %v", p.Keys, records, err)
+		if keys := e.Progress().Counts[bulk.Exported]; err != nil || keys != records {
+			t.Errorf("the export has written %d of %d keys: %v", keys, records, err)
 		}
 	})
 }

@@ -41,10 +41,9 @@ func TestInterruptedExport(t *testing.T) {
 		got := p.Stdout.String()
 		if tr.fault.endsCommand() {
 			var after string
-			if tr.fault == commandKilled {
-				got, after = cutAfterLastRecord(t, got)
-			} else {
-				after = lastPrinted(t, p, `To resume, use --after (.+)`)
+			got, after = cutLastLine(t, got)
+			if tr.fault != commandKilled {
+				after = lastPrinted(t, p, `To resume, delete its last line, and use --after (.+)`)
 			}
 
 			rest := c.runLine(t, "cartwheel export "+bucket+" --after "+after, nil).Stdout.String()
@@ -57,10 +56,13 @@ func TestInterruptedExport(t *testing.T) {
 	})
 }
 
-// cutAfterLastRecord deletes an incomplete last line, and finds the last key, as the manual says.
-func cutAfterLastRecord(t *testing.T, export string) (complete, lastKey string) {
+// cutLastLine deletes the last line, which must not be a record, and finds the last key, as the manual says.
+func cutLastLine(t *testing.T, export string) (complete, lastKey string) {
 	t.Helper()
-	end := strings.LastIndexByte(export, '\n')
+	end := strings.LastIndexByte(strings.TrimSuffix(export, "\n"), '\n')
+	if last := export[end+1:]; json.Valid([]byte(last)) && !strings.HasPrefix(last, `{"error":`) {
+		t.Fatalf("the interrupted export looks complete, because it ends with %s", last)
+	}
 	start := strings.LastIndexByte(export[:end], '\n') + 1
 
 	var record struct{ Key string }
