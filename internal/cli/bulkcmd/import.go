@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/job"
 )
 
 const maxImportWorkers = 256
@@ -25,10 +26,9 @@ const maxImportWorkers = 256
 // importOptions are the flags of "import".
 type importOptions struct {
 	bulk.Importer
-	address, checkpoint string
-	keyFile             string
-	buckets             []string
-	bucketDoubt         error // why buckets may be incomplete, or nil
+	address, keyFile string
+	buckets          []string
+	list             bulk.BucketList // empty if the buckets were named
 }
 
 // newImportCmd returns "import", which copies buckets from a running Riak cluster, and fails unless
@@ -40,17 +40,18 @@ func newImportCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Import buckets from a running Riak cluster",
 		Long: `Copy buckets from Riak KV over HTTP, including values, siblings, content types and encodings,
 metadata, links and index entries. Nothing is written to Riak. Each run imports one bucket type. If
-the target bucket is empty, it also gets Riak's allow_mult and last_write_wins properties. Counters,
-sets and maps are copied too, but HyperLogLog sketches cannot be converted.
+the target bucket is empty, it also gets Riak's allow_mult, last_write_wins, n_val and quorums.
+Counters, sets and maps are copied too, but HyperLogLog sketches cannot be converted.
 
 An import is safe to repeat, because each key is compared before it is written. Keys that have a
 different value in Cartwheel, or were deleted there, are reported and left unchanged unless you pass
---replace. The exit code is 0 only if all keys that Riak lists match.
+--replace. The import lists each bucket five times, and reads every key from all of Riak's primary
+replicas. The exit code is 7 if the lists disagree, a key does not match, or a key is only in Cartwheel.
 
-Use --replace for the last pass, after you have stopped all writers. That pass lists each bucket five
-times, and fails if the lists disagree. It reads every key from all of Riak's primary replicas, even
-with --checkpoint. Add --delete-surplus to remove the keys that were deleted in Riak. Unless you pass
---keep-props, the import raises max_value_bytes for a bucket with larger values.
+While Riak still has writers, use --checkpoint for a quick first pass, which lists each bucket once
+and reads from a quorum. Use --replace for the last pass, after you have stopped all writers. Add
+--delete-surplus to remove the keys that were deleted in Riak. Unless you pass --keep-props, the
+import raises max_value_bytes for a bucket with larger values.
 
 See docs/operate/migrate-from-riak.md.`,
 		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
@@ -88,7 +89,7 @@ See docs/operate/migrate-from-riak.md.`,
 			defer o.From.Close()
 			return remote.WithClient(func(c *client.Client) error {
 				o.Client = c
-				return o.run(cmd, remote.Endpoints)
+				return cmp.Or(o.run(cmd, remote.Endpoints), remote.CheckComplete())
 			})
 		},
 	}
@@ -101,23 +102,16 @@ See docs/operate/migrate-from-riak.md.`,
 	f.BoolVar(&o.DryRun, "dry-run", false, "only report the properties that cannot be kept and the command that creates the type, and write nothing")
 	f.StringVar(&o.keyFile, "keys-from", "", "`file` with one percent-encoded key per line, for a bucket that Riak cannot list")
 	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak, and do not raise max_value_bytes")
-	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted first pass can resume")
+	f.StringVar(&o.Checkpoint, "checkpoint", "", "make a quick first pass, and record in this `file` which keys a repeat must not write again")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
 	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	connect.AddRingAwareFlag(f)
 	return cmd
 }
 
-// run verifies that the target is a Cartwheel cluster, and imports the selected buckets. With
-// --checkpoint, it resumes from that file and records its progress there. It returns an error if
-// any bucket does not match Riak afterwards.
+// run imports the selected buckets. It returns the exit code Partial if the import has reached its end, but the data does
+// not match Riak.
 func (o *importOptions) run(cmd *cobra.Command, endpoints []string) error {
-	// Verify that the target is Cartwheel. Riak has the same default port and accepts the same
-	// writes, but has no /cluster.
-	target, err := o.Client.Cluster(cmd.Context())
-	if err != nil {
-		return err
-	}
 	if o.keyFile != "" {
 		file, err := os.Open(o.keyFile)
 		if err != nil {
@@ -126,33 +120,34 @@ func (o *importOptions) run(cmd *cobra.Command, endpoints []string) error {
 		defer file.Close()
 		o.KeyFile = file
 	}
-	if o.checkpoint != "" && !o.DryRun {
-		name := fmt.Sprintf("cartwheel import from %q, type %q, to cluster %s, replace %t", o.address, o.Type, target.ID, o.Replace)
-		if o.keyFile != "" {
-			name += ", with a file of keys"
-		}
-		if o.Checkpoint, err = bulk.OpenCheckpoint(o.checkpoint, name); err != nil {
-			return err
-		}
+	if err := o.Start(cmd.Context()); err != nil {
+		return errors.Join(err, o.Close(false))
 	}
+
 	mismatched, err := o.importBuckets(cmd)
 	if props := o.MissingType(); props != nil {
 		err = errors.Join(err, printTypeCommand(cmd, endpoints, o.Type, props))
 	}
-	if o.Checkpoint != nil {
-		err = errors.Join(err, o.Checkpoint.Close(err == nil))
-	}
-	switch {
-	case err != nil:
+	if err = errors.Join(err, o.Close(err == nil)); err != nil {
 		return err
+	}
+
+	var problem string
+	switch {
 	case mismatched > 0 && o.DryRun:
 		return fmt.Errorf("%d of %s cannot be imported", mismatched, output.Plural(len(o.buckets), "bucket"))
 	case mismatched > 0:
-		return fmt.Errorf("the data does not match Riak in %d of %s", mismatched, output.Plural(len(o.buckets), "bucket"))
-	case o.bucketDoubt != nil:
-		return errors.New("buckets may be missing, because Riak has not listed them reliably")
+		problem = fmt.Sprintf("the data does not match Riak in %d of %s", mismatched, output.Plural(len(o.buckets), "bucket"))
+	case o.list.Doubt != nil:
+		problem = "buckets may be missing, because Riak has not listed them reliably"
+	case o.list.Surplus > 0:
+		problem = fmt.Sprintf("Cartwheel has %s that Riak lacks; drop a bucket that was emptied in Riak, "+
+			"or name the buckets to import with --bucket", output.Plural(o.list.Surplus, "bucket"))
+	default:
+		return nil
 	}
-	return nil
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", problem)
+	return exit.Code(exit.Partial)
 }
 
 // importBuckets imports the buckets one at a time, and prints a summary of each. If none were
@@ -170,16 +165,14 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 		_, _ = fmt.Fprintf(stderr, "%s%s: deleted, because the key has no value in Riak\n", clearLine, output.Printable(key.String()))
 	}
 	if len(o.buckets) == 0 {
-		stop := output.ShowTextProgress(stderr, func() string {
-			return "listing Riak's buckets" + loadProgress{Retrying: o.Progress().Retrying}.retrySuffix()
-		})
+		stop := showJob(stderr, o.Progress, func(job.Progress) string { return "listing Riak's buckets" })
 		list, err := o.Buckets(cmd.Context())
 		stop()
 		if err != nil {
 			return 0, err
 		}
 		o.buckets = list.Names
-		o.bucketDoubt = list.Doubt
+		o.list = list
 		if list.Doubt != nil {
 			list.Notes = append(list.Notes, list.Doubt.Error())
 		}
@@ -191,12 +184,8 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 	}
 	for _, bucket := range o.buckets {
 		name := output.Printable(client.Bucket{Type: o.Type, Name: bucket}.String())
-		var estimator output.Estimator
-		stop := output.ShowTextProgress(stderr, func() string {
-			p := o.Progress()
-			done := p.InRiak() + p.Deleted
-			return fmt.Sprintf("%s: %d of %d listed keys%s%.*s", name, done, p.Listed, estimator.Suffix(done, p.Listed),
-				len(retryPrefix)+maxRetryErrorLen, loadProgress{Retrying: p.Retrying}.retrySuffix())
+		stop := showJob(stderr, o.Progress, func(p job.Progress) string {
+			return fmt.Sprintf("%s: %d of %d listed keys", name, p.Done, p.Total)
 		})
 		p, err := o.Run(cmd.Context(), bucket)
 		stop()
@@ -222,7 +211,7 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 }
 
 // importAdvice says what to do about the problems that affect a bucket as a whole.
-func importAdvice(p bulk.ImportProgress, deletesSurplus bool) (advice []string) {
+func importAdvice(p bulk.ImportResult, deletesSurplus bool) (advice []string) {
 	if p.ListError != nil {
 		advice = append(advice, p.ListError.Error()+"; if this happens again, name the bucket's keys with --keys-from")
 	}
@@ -230,13 +219,13 @@ func importAdvice(p bulk.ImportProgress, deletesSurplus bool) (advice []string) 
 		advice = append(advice, "Riak's lists disagree, so further keys may be missing; "+bulk.WaitForTransfers)
 	}
 	if p.Stale > 0 && !deletesSurplus {
-		advice = append(advice, "delete the keys that were deleted in Riak, or use --replace --delete-surplus to delete all keys that Riak lacks")
+		advice = append(advice, "delete the keys that are only in Cartwheel, or use --replace --delete-surplus to delete all of them")
 	}
 	return advice
 }
 
 // formatImportResult summarizes the import of one bucket.
-func formatImportResult(p bulk.ImportProgress) string {
+func formatImportResult(p bulk.ImportResult) string {
 	if p.Refused != nil && p.Failed > 0 {
 		return output.Plural(p.Failed, "key") + " not imported: " + output.Printable(p.Refused.Error())
 	}
@@ -250,7 +239,7 @@ func formatImportResult(p bulk.ImportProgress) string {
 	}{
 		{p.Same, "already present"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
 		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.InCartwheel - p.InRiak() + p.Gone, "only in Cartwheel"},
-		{p.Removed, "deleted from Cartwheel"}, {p.Stale, "still to be deleted"}, {p.Unlisted, "missing from a list of Riak"},
+		{p.Removed, "deleted from Cartwheel"}, {p.Unlisted, "missing from a list of Riak"},
 	} {
 		if part.n > 0 {
 			text += fmt.Sprintf(", %d %s", part.n, part.what)

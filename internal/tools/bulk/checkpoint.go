@@ -2,84 +2,95 @@ package bulk
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+
+	"cartwheel/internal/tools/job"
 )
 
-// Checkpoint is a file that records the progress of an import, so that an interrupted import can
-// resume. Its first line identifies the import. Each further line is an [ImportProgress] in JSON,
-// and the last line of a bucket is the valid one. A lost or torn line only means that some keys are
-// compared again.
-type Checkpoint struct {
-	file  *os.File
-	saved map[string]ImportProgress // progress of earlier runs, by bucket
+// A checkpoint is a file of positions, one per line. In each position, State identifies a bucket, and Done is the rank
+// below which its keys are finished. A continued import still compares those keys, but does not write them again, because
+// a key that is missing may have been deleted and reaped since. A nil checkpoint records nothing.
+type checkpoint struct {
+	file     *os.File
+	start    job.Position      // has the cluster and the input of this import
+	finished map[uint64]uint64 // the rank that earlier runs have reached, by the hash of the bucket's name
 }
 
-// OpenCheckpoint opens or creates the checkpoint file of the import that name identifies. It
-// rejects a file that belongs to another import.
-func OpenCheckpoint(path, name string) (*Checkpoint, error) {
+// openCheckpoint opens or creates a checkpoint file. It rejects the file of another cluster or input.
+func openCheckpoint(path string, start job.Position) (*checkpoint, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open the checkpoint: %w", err)
 	}
-	c := &Checkpoint{file: f, saved: map[string]ImportProgress{}}
-	if err := c.loadOrInit(name); err != nil {
-		return nil, errors.Join(fmt.Errorf("use the checkpoint %s: %w", path, err), f.Close())
+
+	c := &checkpoint{file: f, start: start, finished: map[uint64]uint64{}}
+	if err := c.loadOrInit(); err != nil {
+		return nil, errors.Join(fmt.Errorf("use the checkpoint %s: %w; name another file to start a new import", path, err), f.Close())
 	}
 	return c, nil
 }
 
-// loadOrInit reads the saved progress, or writes the first line if the file is empty.
-func (c *Checkpoint) loadOrInit(name string) error {
+// loadOrInit reads the saved positions, or writes the first line if the file is empty.
+func (c *checkpoint) loadOrInit() error {
 	switch info, err := c.file.Stat(); {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
 		return errors.New("the path is not a regular file")
 	case info.Size() == 0:
-		_, err = c.file.WriteString(name)
+		_, err = c.file.WriteString(c.start.String())
 		return err
 	}
+
 	lines := bufio.NewScanner(c.file)
-	if !lines.Scan() || lines.Text() != name {
-		return fmt.Errorf("the file belongs to a different import (its first line is %.200q); use another checkpoint file", lines.Text())
-	}
-	for lines.Scan() {
-		var p ImportProgress
-		if json.Unmarshal(lines.Bytes(), &p) == nil {
-			c.saved[p.Bucket] = p
+	for isFirst := true; lines.Scan(); isFirst = false {
+		p, err := job.ParsePosition(lines.Text())
+		if err != nil && !isFirst {
+			continue // The line is torn, so its keys count as unfinished.
+		}
+		if err == nil {
+			err = p.Check(c.start.Cluster, c.start.Input)
+		}
+		if err != nil {
+			return err
+		}
+
+		if len(p.State) > 0 {
+			c.finished[p.State[0]] = p.Done
 		}
 	}
 	return lines.Err()
 }
 
-// savedProgress returns the progress that earlier runs made with a bucket. c may be nil.
-func (c *Checkpoint) savedProgress(bucket string) (p ImportProgress) {
-	if c != nil {
-		p = c.saved[bucket]
+// finishedRank returns the rank below which earlier runs have finished the keys of a bucket.
+func (c *checkpoint) finishedRank(bucket string) uint64 {
+	if c == nil {
+		return 0
 	}
-	p.Bucket = bucket
-	return p
+	return c.finished[job.HashInput(bucket)]
 }
 
-// saveProgress appends p to the file. It does nothing if c is nil.
-func (c *Checkpoint) saveProgress(p ImportProgress) error {
-	if c == nil {
+// advance records that the bucket's keys with a lower rank are finished.
+func (c *checkpoint) advance(bucket string, rank uint64) error {
+	if c == nil || rank <= c.finishedRank(bucket) {
 		return nil
 	}
-	line, err := json.Marshal(p)
-	if err == nil {
-		_, err = fmt.Fprintf(c.file, "\n%s", line) // start a new line, because the previous one may be torn
-	}
+
+	p := c.start
+	p.Done = rank
+	p.State = []uint64{job.HashInput(bucket)}
+	_, err := fmt.Fprintf(c.file, "\n%s", p) // The previous line may be torn.
 	return err
 }
 
-// Close closes the file. If finished is set, Close also removes the file, so that the next import
-// compares all keys again.
-func (c *Checkpoint) Close(finished bool) error {
-	if err := c.file.Close(); err != nil || !finished {
+// close closes the file, and removes it unless a later run needs it.
+func (c *checkpoint) close(isNeeded bool) error {
+	if c == nil {
+		return nil
+	}
+	if err := c.file.Close(); err != nil || isNeeded {
 		return err
 	}
 	return os.Remove(c.file.Name())

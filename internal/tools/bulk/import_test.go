@@ -52,7 +52,7 @@ func TestRiakListIsCompleteOrAnError(t *testing.T) {
 
 func TestImportIsNotVerifiedWithTooFewKeys(t *testing.T) {
 	for here, want := range map[int64]bool{2: false, 3: true, 4: true} {
-		if got := (ImportProgress{Copied: 2, Same: 1, Deleted: 5, InCartwheel: here}).Verified(); got != want {
+		if got := (ImportResult{Copied: 2, Same: 1, Deleted: 5, InCartwheel: here}).Verified(); got != want {
 			t.Errorf("3 keys in Riak, %d here: verified is %t", here, got)
 		}
 	}

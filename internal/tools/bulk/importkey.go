@@ -18,8 +18,10 @@ import (
 // These errors explain why a key is left unchanged. The vector clocks of two clusters are not
 // comparable, so the import cannot know which side is newer.
 var (
-	errDiffers = errors.New("the key has different values in Cartwheel than in Riak")
-	errGone    = errors.New("the key was deleted in Cartwheel")
+	errDiffers   = errors.New("the key has different values in Cartwheel than in Riak")
+	errGone      = errors.New("the key was deleted in Cartwheel")
+	errMayBeGone = errors.New("the interrupted import had passed this key, but Cartwheel lacks its value, which is new in Riak or " +
+		"was deleted in Cartwheel; to copy it, add --replace or remove the checkpoint")
 )
 
 // keyCopy is the state of copying one key from Riak. It is kept across retries.
@@ -28,8 +30,11 @@ type keyCopy struct {
 	to      *storer
 	key     client.Key
 	replace bool
-	lists   listSet
-	limit   valueLimit
+	isQuick bool // see Importer.isQuick
+	// wasFinished says that an interrupted import has finished the key, which must therefore only be compared.
+	wasFinished bool
+	lists       listSet
+	limit       valueLimit
 
 	tombstone bool // Riak has a tombstone
 	isSurplus bool // the key has a value in Cartwheel, but none in Riak
@@ -95,10 +100,10 @@ func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 	return err
 }
 
-// getSource reads the key from all of Riak's primaries. A first pass does so only if a quorum has
+// getSource reads the key from all of Riak's primaries. A quick pass does so only if a quorum has
 // no trace of the key.
 func (c *keyCopy) getSource(ctx context.Context) (riakObject, error) {
-	if !c.replace {
+	if c.isQuick {
 		o, err := c.from.getObject(ctx, c.key)
 		if err != nil || len(o.values) > 0 || o.tombstone {
 			return o, err

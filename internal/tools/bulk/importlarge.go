@@ -49,6 +49,10 @@ func (b *bucketImport) newValueLimit(ctx context.Context, props map[string]any) 
 
 // put stores one value, and first raises the bucket's limit if necessary.
 func (c *keyCopy) put(ctx context.Context, v client.Value, opts client.PutOptions) error {
+	if c.wasFinished {
+		return errMayBeGone
+	}
+
 	needsRaise := c.limit.raise != nil && len(v.Body) > c.limit.bytes
 	if needsRaise {
 		if err := c.limit.raise(); err != nil {

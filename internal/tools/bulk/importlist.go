@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/job"
 )
 
 // WaitForTransfers is the advice for lists that disagree.
@@ -22,14 +23,16 @@ type BucketList struct {
 	Names []string // sorted
 	Doubt error    // why Names may lack buckets, or nil
 	Notes []string // messages for the user
+	// Surplus is the number of buckets that have keys only in Cartwheel.
+	Surplus int
 }
 
 // listCount returns how often the import lists each bucket, and the buckets themselves.
 func (m *Importer) listCount() int {
-	if m.Replace {
-		return lastPassLists
+	if m.isQuick() || m.DryRun {
+		return 1
 	}
-	return 1
+	return lastPassLists
 }
 
 // anyBucket returns a bucket that has the properties of the type.
@@ -65,7 +68,7 @@ func (m *Importer) Buckets(ctx context.Context) (list BucketList, err error) {
 		return list, err
 	case err != nil:
 		list.Doubt = fmt.Errorf("list the buckets: %w; name the missing buckets with --bucket", err)
-	case m.Replace && shortest < len(union):
+	case shortest < len(union):
 		list.Doubt = errors.New("the lists of Riak's buckets disagree; " + WaitForTransfers)
 	}
 	m.bucketsInDoubt = list.Doubt != nil
@@ -75,43 +78,55 @@ func (m *Importer) Buckets(ctx context.Context) (list BucketList, err error) {
 			return list, err
 		}
 	}
-	if m.Replace {
-		list.Notes = append(list.Notes, m.describeSurplusBuckets(ctx, union)...)
+	if m.DryRun {
+		return list, nil
 	}
-	return list, nil
+
+	var notes []string
+	err = m.retryTransient(ctx, func() (err error) {
+		list.Surplus, notes, err = m.findSurplusBuckets(ctx, union)
+		return err
+	})
+	list.Notes = append(list.Notes, notes...)
+	return list, err
 }
 
-// describeSurplusBuckets names the buckets that only Cartwheel has. Riak stops listing a bucket when its last key is reaped.
-func (m *Importer) describeSurplusBuckets(ctx context.Context, inRiak map[string]bool) (notes []string) {
+// findSurplusBuckets counts the buckets that only Cartwheel has, and names the first ones. Riak stops listing a bucket when
+// its last key is reaped.
+func (m *Importer) findSurplusBuckets(ctx context.Context, inRiak map[string]bool) (count int, notes []string, _ error) {
 	const maxNotes = 20
 	for name, err := range m.Client.Buckets(ctx, m.Type, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster}) {
-		switch {
-		case isUnknownType(err):
-			return nil
-		case err != nil:
-			return append(notes, fmt.Sprintf("cannot check for buckets that are only in Cartwheel: %v", err))
-		case inRiak[name]:
-		case len(notes) == maxNotes:
-			return append(notes, "further buckets are only in Cartwheel")
-		default:
-			notes = append(notes, fmt.Sprintf("the bucket %q is only in Cartwheel, and is left unchanged; drop it if it was emptied in Riak", name))
+		if isUnknownType(err) {
+			break
+		}
+		if err != nil {
+			return 0, nil, err
+		}
+		if inRiak[name] {
+			continue
+		}
+
+		count++
+		if count <= maxNotes {
+			notes = append(notes, fmt.Sprintf("the bucket %q is only in Cartwheel, and is left unchanged", name))
 		}
 	}
-	return notes
+	return count, notes, nil
 }
 
 // spoolKeys saves Riak's key lists, or the file of keys, in b.list. If Riak cannot finish a list, the spool keeps the keys
-// that have arrived, and ImportProgress.ListError says why.
+// that have arrived, and ImportResult.ListError says why.
 func (b *bucketImport) spoolKeys(ctx context.Context) error {
 	var listed int64
 	add := func(key string) error {
 		listed++
-		b.updateProgress(func(p *ImportProgress) { p.Listed = max(p.Listed, listed) })
+		b.updateResult(func(p *ImportResult) { p.Listed = max(p.Listed, listed) })
+		b.Update(func(p *job.Progress) { p.Total = max(p.Total, listed) })
 		return b.list.add(key)
 	}
 	if b.KeyFile != nil {
 		b.note("only the keys in the file are copied and verified")
-		return readKeyFile(b.KeyFile, add)
+		return b.fileKeys.eachKey(add)
 	}
 
 	begin := func() {
@@ -121,7 +136,7 @@ func (b *bucketImport) spoolKeys(ctx context.Context) error {
 	for i := range b.listCount() {
 		err := b.listWithRetries(ctx, b.to.bucket, begin, add)
 		if err != nil && b.affectsOneBucket(ctx, err) {
-			b.updateProgress(func(p *ImportProgress) { p.ListError = err })
+			b.updateResult(func(p *ImportResult) { p.ListError = err })
 			return nil
 		}
 		if err != nil {

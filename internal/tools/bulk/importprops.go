@@ -11,12 +11,12 @@ import (
 	"cartwheel/client"
 )
 
-// quorumProps are the properties that both stores have, and whose differences an import only reports.
+// quorumProps are the properties about replicas that both stores have.
 var quorumProps = []string{"n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok", "basic_quorum", "sloppy_quorum"}
 
-// prepareBucket creates the bucket type if necessary, and copies Riak's sibling properties if the
-// bucket is empty. It reports the remaining differences in ImportProgress.Notes, and sets
-// ImportProgress.Refused if the bucket's values cannot be copied because of their data type.
+// prepareBucket creates the bucket type if necessary, and copies Riak's properties if the
+// bucket is empty. It reports the remaining differences in ImportResult.Notes, and sets
+// ImportResult.Refused if the bucket's values cannot be copied because of their data type.
 // In a dry run, it reports the same, but changes nothing.
 func (b *bucketImport) prepareBucket(ctx context.Context) error {
 	bucket := b.to.bucket
@@ -46,7 +46,7 @@ func (b *bucketImport) prepareBucket(ctx context.Context) error {
 		return b.refuseSketches(ctx)
 	}
 
-	if err := b.copySiblingProps(ctx, riakProps, localProps, typeExists); err != nil {
+	if err := b.copyProps(ctx, riakProps, localProps, typeExists); err != nil {
 		return err
 	}
 	for _, difference := range describeDifferences(riakProps, localProps) {
@@ -56,11 +56,12 @@ func (b *bucketImport) prepareBucket(ctx context.Context) error {
 	return nil
 }
 
-// copySiblingProps gives an empty bucket Riak's sibling properties, and updates localProps. In any other bucket, the
-// properties could hide existing siblings.
-func (b *bucketImport) copySiblingProps(ctx context.Context, riakProps, localProps map[string]any, typeExists bool) error {
+// copyProps gives an empty bucket Riak's sibling properties, n_val and quorums, and updates localProps. In any other bucket,
+// the properties could hide existing siblings, and n_val cannot change.
+func (b *bucketImport) copyProps(ctx context.Context, riakProps, localProps map[string]any, typeExists bool) error {
 	rule := b.siblingPropsToCopy(riakProps, localProps)
-	if len(rule) == 0 || localProps["consistent"] == true {
+	quorums := b.quorumPropsToCopy(riakProps, localProps)
+	if len(rule)+len(quorums) == 0 || localProps["consistent"] == true {
 		return nil
 	}
 	if typeExists {
@@ -70,18 +71,48 @@ func (b *bucketImport) copySiblingProps(ctx context.Context, riakProps, localPro
 		}
 	}
 
-	verb := "would set"
-	if !b.DryRun {
-		verb = "set"
-		if err := b.Client.SetProperties(ctx, b.to.bucket, rule); err != nil {
-			return err
+	rule, err := b.setWithQuorums(rule, quorums, func(props map[string]any) error {
+		if len(props) == 0 {
+			return nil
 		}
+		return b.Client.SetProperties(ctx, b.to.bucket, props)
+	})
+	if err != nil {
+		return err
+	}
+
+	verb := "set"
+	if b.DryRun {
+		verb = "would set"
 	}
 	maps.Copy(localProps, rule)
 	for _, name := range slices.Sorted(maps.Keys(rule)) {
 		b.note("%s %s to %v to match Riak", verb, name, rule[name])
 	}
 	return nil
+}
+
+// setWithQuorums calls set with props and quorums together, except in a dry run, and returns what it has set. If the cluster
+// cannot have these quorums, for example because its N counts per zone, it says so and sets only props.
+func (m *Importer) setWithQuorums(props, quorums map[string]any, set func(map[string]any) error) (map[string]any, error) {
+	all := maps.Clone(props)
+	maps.Copy(all, quorums)
+	if m.DryRun {
+		return all, nil
+	}
+
+	err := set(all)
+	status, hasResponded := errors.AsType[*client.StatusError](err)
+	isRefused := hasResponded && (status.Status == http.StatusBadRequest || status.Status == http.StatusConflict)
+	if !isRefused || len(quorums) == 0 {
+		return all, err
+	}
+
+	if err := set(props); err != nil {
+		return nil, err
+	}
+	m.note("Riak's n_val and quorums are not copied, because the cluster refuses them: %s", status.Message)
+	return props, nil
 }
 
 // prepareEmptyType creates a bucket type that has no keys in Riak, and describes how its properties differ.
@@ -115,7 +146,7 @@ func (m *Importer) adoptDataType(riakProps map[string]any) error {
 }
 
 func (m *Importer) refuseBucket(format string, args ...any) {
-	m.updateProgress(func(p *ImportProgress) { p.Refused = fmt.Errorf(format, args...) })
+	m.updateResult(func(p *ImportResult) { p.Refused = fmt.Errorf(format, args...) })
 }
 
 // riakProperties reads the properties of a bucket from Riak. Its error is a riakError that suggests
@@ -137,7 +168,7 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 // builtInTypes names the bucket types that cannot be created for plain values.
 var builtInTypes = []string{"counters", "sets", "gsets", "maps", "hlls", "consistent"}
 
-// ensureBucketType creates the bucket type with Riak's data type, consistency or sibling properties,
+// ensureBucketType creates the bucket type with Riak's data type, consistency, sibling properties and quorums,
 // unless the type exists. A dry run instead returns the properties that the missing type would get.
 func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any, err error) {
 	if !isCustomType(m.Type) {
@@ -168,29 +199,29 @@ func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any
 		return nil, fmt.Errorf("the bucket type %s holds plain values in Riak, but its name belongs to a built-in type in Cartwheel; "+
 			"copy its buckets to a type with another name in Riak, and import that type", m.Type)
 	}
-	if !m.DryRun {
-		return nil, m.Client.SetTypeProperties(ctx, m.Type, props)
-	}
 
 	if planned, err = m.Client.TypeProperties(ctx, "default"); err != nil {
 		return nil, err
 	}
+	var quorums map[string]any
+	if props["consistent"] != true {
+		quorums = m.quorumPropsToCopy(riakProps, planned)
+	}
+	props, err = m.setWithQuorums(props, quorums, func(props map[string]any) error { return m.Client.SetTypeProperties(ctx, m.Type, props) })
+	if err != nil || !m.DryRun {
+		return nil, err
+	}
+
 	if m.dataType != "" {
 		planned["allow_mult"] = true
 	}
 	maps.Copy(planned, props)
-
 	m.missingType = props
-	if !m.KeepProps && props["consistent"] != true {
-		for _, name := range differingProps(quorumProps, riakProps, planned) {
-			m.missingType[name] = riakProps[name]
-		}
-	}
 	return planned, nil
 }
 
 // MissingType returns nil, unless a dry run has found that Cartwheel lacks the bucket type. It then
-// returns the properties that the import would give the type, and Riak's differing n_val and quorums.
+// returns the properties that the import would give the type.
 func (m *Importer) MissingType() map[string]any { return m.missingType }
 
 // differingProps returns those names for which Riak has a value that differs from the local one.
@@ -198,6 +229,19 @@ func differingProps(names []string, riakProps, localProps map[string]any) []stri
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return riakProps[name] == nil || fmt.Sprint(riakProps[name]) == fmt.Sprint(localProps[name])
 	})
+}
+
+// quorumPropsToCopy returns Riak's n_val and quorums where they differ from localProps, or nothing if KeepProps is set.
+func (m *Importer) quorumPropsToCopy(riakProps, localProps map[string]any) map[string]any {
+	if m.KeepProps {
+		return nil
+	}
+
+	quorums := map[string]any{}
+	for _, name := range differingProps(quorumProps, riakProps, localProps) {
+		quorums[name] = riakProps[name]
+	}
+	return quorums
 }
 
 // siblingPropsToCopy returns Riak's values of allow_mult and last_write_wins where they differ from

@@ -2,7 +2,7 @@ package bulk
 
 // This file has the pure rules by which an import verifies a bucket, and decides whether it may delete keys.
 
-// lastPassLists is how often the last pass lists keys and buckets. Each list asks one replica of each partition, and
+// lastPassLists is how often every pass except a quick one lists keys and buckets. Each list asks one replica of each partition, and
 // consecutive lists may ask the same replicas.
 const lastPassLists = 5
 
@@ -31,20 +31,20 @@ func wasDeletedInRiak(lists listSet, tombstone bool) bool {
 
 // InRiak returns the number of processed keys that have a value in Riak, or may have one because
 // they failed.
-func (p ImportProgress) InRiak() int64 { return p.Copied + p.Same + p.Differ + p.Gone + p.Failed }
+func (p ImportResult) InRiak() int64 { return p.Copied + p.Same + p.Differ + p.Gone + p.Failed }
 
 // listsAgree reports whether Riak has finished all lists, and each had every key that is known to have a value.
-func (p ImportProgress) listsAgree() bool { return p.ListError == nil && p.Unlisted == 0 }
+func (p ImportResult) listsAgree() bool { return p.ListError == nil && p.Unlisted == 0 }
 
-// Verified reports whether Riak's lists agree, every listed key has the same values in both clusters, and Cartwheel counts
-// at least as many keys as Riak.
-func (p ImportProgress) Verified() bool {
+// Verified reports whether Riak's lists agree, every listed key has the same values in both clusters, no key is only in
+// Cartwheel, and Cartwheel counts at least as many keys as Riak.
+func (p ImportResult) Verified() bool {
 	keysMatch := p.Copied+p.Same == p.InRiak() && p.Stale == 0 && p.InCartwheel >= p.InRiak()
 	return p.Refused == nil && p.listsAgree() && keysMatch
 }
 
 // whyNotDelete returns the reason why the surplus keys of a bucket must stay, or "" if they may be deleted.
-func whyNotDelete(p ImportProgress, completeLists int, bucketListsAgree bool) string {
+func whyNotDelete(p ImportResult, completeLists int, bucketListsAgree bool) string {
 	switch {
 	case completeLists < lastPassLists:
 		return "Riak has not listed the whole bucket"
@@ -54,10 +54,4 @@ func whyNotDelete(p ImportProgress, completeLists int, bucketListsAgree bool) st
 		return `Riak lists no keys in this bucket; if that is right, use "cartwheel bucket drop"`
 	}
 	return ""
-}
-
-// mayResume reports whether a run with a file of keys may skip the keys that a checkpoint records as done. A different
-// file may have new keys among the skipped ranks, and a checkpoint does not name the keys that remain to be copied or deleted.
-func mayResume(saved ImportProgress, digest uint64) bool {
-	return saved.Digest == digest && saved.Stale == 0 && saved.Failed == 0
 }

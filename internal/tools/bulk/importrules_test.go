@@ -8,14 +8,14 @@ import (
 
 func TestImportRules(t *testing.T) {
 	for name, row := range map[string]struct {
-		p                   ImportProgress
+		p                   ImportResult
 		verified, mayDelete bool
 	}{
-		"equal":          {ImportProgress{Listed: 1}, true, true},
-		"a stale key":    {ImportProgress{Listed: 1, Stale: 1}, false, true},
-		"a missed key":   {ImportProgress{Listed: 1, Unlisted: 1}, false, false},
-		"a cut list":     {ImportProgress{Listed: 1, ListError: errListCut}, false, false},
-		"nothing listed": {ImportProgress{}, true, false},
+		"equal":          {ImportResult{Listed: 1}, true, true},
+		"a stale key":    {ImportResult{Listed: 1, Stale: 1}, false, true},
+		"a missed key":   {ImportResult{Listed: 1, Unlisted: 1}, false, false},
+		"a cut list":     {ImportResult{Listed: 1, ListError: errListCut}, false, false},
+		"nothing listed": {ImportResult{}, true, false},
 	} {
 		if reason := whyNotDelete(row.p, lastPassLists, true); row.p.Verified() != row.verified || (reason == "") != row.mayDelete {
 			t.Errorf("%s: verified is %t, and the reason against deletes is %q", name, row.p.Verified(), reason)
@@ -23,9 +23,6 @@ func TestImportRules(t *testing.T) {
 		if whyNotDelete(row.p, lastPassLists-1, true) == "" || whyNotDelete(row.p, lastPassLists, false) == "" {
 			t.Errorf("%s: keys may be deleted without reliable lists", name)
 		}
-	}
-	if !mayResume(ImportProgress{Digest: 1}, 1) || mayResume(ImportProgress{Digest: 1}, 2) || mayResume(ImportProgress{Digest: 1, Stale: 1}, 1) {
-		t.Error("an import must resume only with the same file of keys, and without stale keys")
 	}
 }
 

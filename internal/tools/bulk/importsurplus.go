@@ -9,7 +9,10 @@ import (
 	"cartwheel/client"
 )
 
-var errStale = errors.New("the key was deleted in Riak, but has a value in Cartwheel")
+var (
+	errStale           = errors.New("the key was deleted in Riak, but has a value in Cartwheel")
+	errOnlyInCartwheel = errors.New("the key is only in Cartwheel; it was written there, or was deleted in Riak after an earlier pass")
+)
 
 // checkUnlistedKeys asks Riak for each key that only Cartwheel lists. If Riak has a value, all of its lists were incomplete.
 func (b *bucketImport) checkUnlistedKeys(ctx context.Context) error {
@@ -29,18 +32,14 @@ func (b *bucketImport) checkUnlistedKeys(ctx context.Context) error {
 		return err
 	}
 
-	err = b.list.eachStep(0, func(keys []rankedKey) error {
+	return b.list.eachStep(func(keys []rankedKey) error {
 		return b.copyKeys(ctx, slices.DeleteFunc(keys, func(k rankedKey) bool { return !k.lists.isOnlyInCartwheel() }))
 	})
-	if b.hasOtherKeys {
-		b.note("some keys are only in Cartwheel; if they were deleted in Riak after an earlier pass, --delete-surplus deletes them")
-	}
-	return err
 }
 
 // deleteSurplus deletes the keys in b.surplus, unless Riak's lists may be incomplete. It reports each key by name.
 func (b *bucketImport) deleteSurplus(ctx context.Context) error {
-	reason := whyNotDelete(b.Progress(), b.completeLists, !b.bucketsInDoubt)
+	reason := whyNotDelete(b.currentResult(), b.completeLists, !b.bucketsInDoubt)
 	remove := func(ctx context.Context, c *keyCopy) error {
 		if reason != "" {
 			return errors.New(reason)
@@ -52,12 +51,12 @@ func (b *bucketImport) deleteSurplus(ctx context.Context) error {
 			b.OnKeyError(c.key, fmt.Errorf("the surplus key was not deleted: %w", err))
 			return nil
 		}
-		b.progress.Stale--
-		b.progress.Removed++
+		b.result.Stale--
+		b.result.Removed++
 		b.OnDelete(c.key)
 		return nil
 	}
-	return b.surplus.eachStep(0, func(keys []rankedKey) error { return b.processKeys(ctx, keys, remove, count) })
+	return b.surplus.eachStep(func(keys []rankedKey) error { return b.processKeys(ctx, keys, remove, count) })
 }
 
 // deleteOnce makes one attempt to delete a key in Cartwheel, if all of Riak's primaries confirm that the key has no value.

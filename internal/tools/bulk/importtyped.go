@@ -66,7 +66,7 @@ func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType, 
 // copyTypedOnce is copyOnce for a key with a data type.
 func (c *keyCopy) copyTypedOnce(ctx context.Context) (err error) {
 	if c.typed == nil {
-		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType, c.replace); c.typed == nil {
+		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType, !c.isQuick); c.typed == nil {
 			c.values = nil // The next attempt reads the object again.
 			return cmp.Or[error](err, riakError{errChanged})
 		}
@@ -96,6 +96,8 @@ func (c *keyCopy) planTypedWrite(ctx context.Context) (*typedWrite, error) {
 		return nil, errGone
 	case target.value != nil && (err != nil || !c.continuesImport(operations)):
 		return nil, errDiffers
+	case c.wasFinished:
+		return nil, errMayBeGone
 	}
 	if err != nil {
 		return nil, err
@@ -112,20 +114,20 @@ func (c *keyCopy) continuesImport(operations []client.Operation) bool {
 }
 
 // refuseSketches counts the keys of a bucket with the data type hll as failed, and sets
-// ImportProgress.Refused.
+// ImportResult.Refused.
 func (b *bucketImport) refuseSketches(ctx context.Context) error {
 	if err := b.spoolKeys(ctx); err != nil {
 		return err
 	}
 	var count int64
-	err := b.list.eachStep(0, func(keys []rankedKey) error {
+	err := b.list.eachStep(func(keys []rankedKey) error {
 		count += int64(len(keys))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	b.updateProgress(func(p *ImportProgress) {
+	b.updateResult(func(p *ImportResult) {
 		p.Failed = count
 		p.Refused = errors.New("the HyperLogLog sketches of Riak use a different hash function, and cannot be converted; " +
 			"add the original elements again in Cartwheel")

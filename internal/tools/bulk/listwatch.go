@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/job"
 )
 
 const (
@@ -46,6 +47,7 @@ func (m *Importer) listWithRetries(ctx context.Context, bucket client.Bucket, be
 		probed = m.anyBucket()
 	}
 
+	defer m.Update(func(p *job.Progress) { p.Retrying = nil })
 	return m.retryTransient(ctx, func() error {
 		w := listWatch{
 			request: func(ctx context.Context, onData func(), visit func(string) error) error {
@@ -53,7 +55,7 @@ func (m *Importer) listWithRetries(ctx context.Context, bucket client.Bucket, be
 			},
 			findOutage: func(ctx context.Context) error {
 				err := m.From.findOutage(ctx, probed)
-				m.updateProgress(func(p *ImportProgress) { p.Retrying = err })
+				m.Update(func(p *job.Progress) { p.Retrying = err })
 				return err
 			},
 			patience: max(cmp.Or(m.RetryFor, defaultListPatience), minListPatience),
@@ -76,15 +78,7 @@ func (w *listWatch) run(ctx context.Context, begin func(), visit func(string) er
 
 	defer w.repeated.file.Close()
 	begin()
-	err := w.repeated.eachStep(0, func(keys []rankedKey) error {
-		for _, k := range keys {
-			if err := visit(k.key); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return cmp.Or(err, w.err)
+	return cmp.Or(w.repeated.eachKey(visit), w.err)
 }
 
 func (w *listWatch) noteData() { w.hasData.Store(true) }

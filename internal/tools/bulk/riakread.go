@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/job"
 )
 
 const (
@@ -126,7 +127,7 @@ func (r *Riak) findOutage(ctx context.Context, bucket client.Bucket) error {
 		case err == nil, errors.Is(err, client.ErrNotFound):
 		case isInternalError(err), errors.Is(err, client.ErrRateLimited):
 			return nil
-		case isTransient(err), errors.Is(err, context.DeadlineExceeded):
+		case job.IsTransient(err), errors.Is(err, context.DeadlineExceeded):
 			return newRiakError(err)
 		default: // For example, access may be limited to certain buckets.
 			return nil
@@ -143,7 +144,7 @@ func (r *Riak) checkNameArrives(ctx context.Context, key client.Key) error {
 	}
 
 	props, err := r.objects.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Key})
-	if isTransient(err) { // Other errors say nothing about the name. For example, access may be limited to certain buckets.
+	if job.IsTransient(err) { // Other errors say nothing about the name. For example, access may be limited to certain buckets.
 		return riakError{err}
 	}
 	if name, ok := props["name"].(string); ok && name != key.Key {

@@ -136,14 +136,14 @@ func mergeDuplicates(keys []rankedKey) []rankedKey {
 	return merged
 }
 
-// eachStep calls visit with up to keysPerCheckpoint keys at a time, in the order of their ranks, starting at the rank from.
-func (s *keySpool) eachStep(from uint64, visit func([]rankedKey) error) error {
-	for from < endRank {
+// eachStep calls visit with up to keysPerStep keys at a time, in the order of their ranks.
+func (s *keySpool) eachStep(visit func([]rankedKey) error) error {
+	for from := uint64(0); from < endRank; {
 		keys, end, err := s.readRange(from, maxKeyMemory)
 		if err != nil {
 			return fmt.Errorf("sort the list of keys: %w", err)
 		}
-		for step := range slices.Chunk(keys, keysPerCheckpoint) {
+		for step := range slices.Chunk(keys, keysPerStep) {
 			if err := visit(step); err != nil {
 				return err
 			}
@@ -153,14 +153,24 @@ func (s *keySpool) eachStep(from uint64, visit func([]rankedKey) error) error {
 	return nil
 }
 
-// digest returns a hash of the keys, and of the complete lists that contain each of them.
-func (s *keySpool) digest() (uint64, error) {
-	hash := sha256.New()
-	err := s.eachStep(0, func(keys []rankedKey) error {
+// eachKey calls visit for each key, in the order of their ranks.
+func (s *keySpool) eachKey(visit func(string) error) error {
+	return s.eachStep(func(keys []rankedKey) error {
 		for _, k := range keys {
-			hash.Write(binary.BigEndian.AppendUint64([]byte{byte(k.lists &^ inPartialList)}, k.rank))
+			if err := visit(k.key); err != nil {
+				return err
+			}
 		}
 		return nil
+	})
+}
+
+// digest returns a hash of the keys.
+func (s *keySpool) digest() (uint64, error) {
+	hash := sha256.New()
+	err := s.eachKey(func(key string) error {
+		_, err := fmt.Fprintf(hash, "%d %s", len(key), key)
+		return err
 	})
 	return binary.BigEndian.Uint64(hash.Sum(nil)), err
 }

@@ -57,6 +57,9 @@ func (m migration) expectImport(flags string, code int, texts ...string) {
 	m.expectCommand(m.command(flags), code, texts...)
 }
 
+// quickPass returns the flags of a first pass that lists once and reads from a quorum.
+func (m migration) quickPass() string { return "--checkpoint " + filepath.Join(m.t.TempDir(), "state") }
+
 func (m migration) stored(key string) []client.Value {
 	m.t.Helper()
 	o, err := m.client.Get(m.t.Context(), m.bucket.Key(key), client.GetOptions{Resolve: client.ResolveSiblings})
@@ -88,11 +91,15 @@ func TestImportFaults(t *testing.T) {
 		"plain-in-set": testPlainValueInSetBucket, "deletes": testDeletesBetweenPasses, "delete-guards": testDeleteGuards,
 		"binary": testBinaryNames, "unreadable": testUnreadableKeys, "large": testLargeValues, "properties": testDryRunAndProperties,
 		"node-down": testRiakNodeDown, "proxy": testProxyThatChangesPaths, "commas": testIndexTermsWithCommas,
-		"skipped": testResumeNamesWhatItSkips, "retried": testResumedLastPassRetriesFailedKeys,
+		"finished": testResumeWritesNoFinishedKey, "quorums": testQuorumsAreCopied, "retried": testResumedLastPassRetriesFailedKeys,
 		"outdated": testOutdatedReplicas, "silent": testSilentLists, "frozen": testFrozenPrimary,
 		"compared": testResumedLastPassComparesAgain, "type-command": testDryRunCommandCreatesTheType,
 	} {
-		t.Run(name, func(t *testing.T) { test(newMigration(t, node, name)) })
+		t.Run(name, func(t *testing.T) {
+			m := newMigration(t, node, name)
+			defer m.dropAllBuckets()
+			test(m)
+		})
 	}
 }
 
@@ -101,13 +108,13 @@ func testIncompleteLists(m migration) {
 	m.set("new", riakText("v"))
 	m.set("dead", riakTombstone)
 	m.omit(1, "new")
-	m.expectImport("", 0, "1 copied")
+	m.expectImport(m.quickPass(), 0, "1 copied")
 	m.omit(2, "new")
-	m.expectImport("--replace", 1, "1 copied", "1 missing from a list of Riak", "riak admin transfers")
+	m.expectImport("", 7, "1 copied", "1 missing from a list of Riak", "riak admin transfers")
 
 	m.set("new", riakText("changed"))
 	m.omit(1, "new")
-	m.expectImport("--replace", 1, "1 missing from a list of Riak")
+	m.expectImport("--replace", 7, "1 missing from a list of Riak")
 	m.expectBodies("new", "changed")
 	m.omit(2, "dead")
 	m.expectImport("--replace", 0, "2 already present")
@@ -115,7 +122,7 @@ func testIncompleteLists(m migration) {
 	m.riak.withLock(func() {
 		m.riak.omits = func(list int, noun string, _ client.Key) bool { return noun == "buckets" && list%5 != 0 }
 	})
-	m.expectImport("--replace", 1, "2 already present", "buckets may be missing")
+	m.expectImport("--replace", 7, "2 already present", "buckets may be missing")
 }
 
 // The counts cannot reveal the skipped keys, because the checkpoint does not include them.
@@ -151,7 +158,7 @@ func (m migration) expectRejected(entries []string) {
 		m.set(fmt.Sprint("good", i), riakWith("author: x", "\r\nvalue"), riakText("other"))
 		names = append(names, fmt.Sprintf("/one%d: ", i), fmt.Sprintf("/two%d: ", i))
 	}
-	m.expectImport("--clients 1 --retry-for 0s", 1, names...)
+	m.expectImport("--clients 1 --retry-for 0s", 7, names...)
 	for i := range entries {
 		m.expectBodies(fmt.Sprint("one", i))
 		m.expectBodies(fmt.Sprint("two", i))
@@ -164,7 +171,7 @@ func testLineBreaks(m migration) { m.expectRejected(lineBreaks) }
 func testOddMetadata(m migration) {
 	m.set("custom", riakWith("X-Riak-Custom: 1\nempty: ", "v"))
 	m.set("red\x1b[31m", riakValue{"Content-Type: application/json; v=2\n", "{}"})
-	m.expectImport("", 1, `red\x1b[31m: the content type "application/json; v=2"`)
+	m.expectImport("", 7, `red\x1b[31m: the content type "application/json; v=2"`)
 	if v := m.stored("custom"); len(v) != 1 || fmt.Sprint(v[0].Meta) != "map[empty: x-riak-custom:1]" {
 		m.t.Errorf("the metadata has changed: %+v", v)
 	}
@@ -176,9 +183,9 @@ func testPlainValueInSetBucket(m migration) {
 	m.set("set", riakTyped("set", `["x"]`))
 	m.set("plain", riakText("v"))
 	m.set("mixed", riakTyped("set", `["x"]`), riakText("v"))
-	m.expectImport("", 1, "3 keys in Riak, 1 in Cartwheel", "/plain: the bucket has a data type", "/mixed: the bucket has a data type")
+	m.expectImport("", 7, "3 keys in Riak, 1 in Cartwheel", "/plain: the bucket has a data type", "/mixed: the bucket has a data type")
 	m.set("set", riakTombstone)
-	m.expectImport("--replace --delete-surplus", 1, "0 in Cartwheel", "1 deleted from Cartwheel")
+	m.expectImport("--replace --delete-surplus", 7, "0 in Cartwheel", "1 deleted from Cartwheel")
 }
 
 func testDeletesBetweenPasses(m migration) {
@@ -187,9 +194,11 @@ func testDeletesBetweenPasses(m migration) {
 	}
 	m.expectImport("", 0)
 	m.reap("reaped")
-	m.expectImport("--replace", 0, "1 only in Cartwheel", "--delete-surplus")
+	for _, flags := range []string{m.quickPass(), "", "--replace"} {
+		m.expectImport(flags, 7, "/reaped: the key is only in Cartwheel", "1 only in Cartwheel", "--delete-surplus")
+	}
 	m.set("deleted", riakTombstone)
-	m.expectImport("--replace", 1, "/deleted: the key was deleted in Riak")
+	m.expectImport("--replace", 7, "/deleted: the key was deleted in Riak")
 	m.expectBodies("deleted", "a", "b")
 
 	m.expectImport("--replace --delete-surplus", 0, "1 key in Riak, 1 in Cartwheel", "/reaped: deleted", "2 deleted from Cartwheel")
@@ -213,16 +222,16 @@ func testDeleteGuards(m migration) {
 	expectNoDelete("--bucket b --keys-from keys", 2, "cannot be combined")
 
 	m.set("\xff", riakText("v"))
-	expectNoDelete("", 1, "has not listed the whole bucket")
+	expectNoDelete("", 7, "has not listed the whole bucket")
 	m.reap("\xff")
 
 	m.omit(1, "live")
-	expectNoDelete("", 1, "not deleted: Riak's lists disagree")
+	expectNoDelete("", 7, "not deleted: Riak's lists disagree")
 	m.set("live", riakUnreadable)
-	expectNoDelete("", 1, "status 500")
+	expectNoDelete("", 7, "status 500")
 	m.set("live", riakText("v"))
 	m.riak.withLock(func() { m.riak.primariesDown[m.bucket.Key("live")] = true })
-	expectNoDelete("", 1, "/live: read from Riak")
+	expectNoDelete("", 7, "/live: read from Riak")
 	m.riak.withLock(func() { clear(m.riak.primariesDown) })
 	m.omit(1)
 
@@ -238,11 +247,11 @@ func testDeleteGuards(m migration) {
 			}
 		}
 	})
-	expectNoDelete("", 1, "has a value in Riak again")
+	expectNoDelete("", 7, "has a value in Riak again")
 
 	m.riak.withLock(func() { clear(m.riak.objects) })
-	expectNoDelete("--bucket "+m.bucket.Name, 1, "cartwheel bucket drop")
-	expectNoDelete("", 0, `"delete-guards" is only in Cartwheel`)
+	expectNoDelete("--bucket "+m.bucket.Name, 7, "cartwheel bucket drop")
+	expectNoDelete("", 7, `"delete-guards" is only in Cartwheel`)
 }
 
 func testBinaryNames(m migration) {
@@ -250,7 +259,7 @@ func testBinaryNames(m migration) {
 	m.set("\x9f\xff", riakText("binary"))
 	m.riak.set(m.bucket.Type, "binary-later", "k", riakText("v"))
 	m.riak.set(m.bucket.Type, "\xfe", "k", riakText("v"))
-	m.expectImport("--retry-for 1h", 1, "not valid UTF-8", "--keys-from", "with --bucket", "binary-later: 1 key in Riak, 1 in Cartwheel")
+	m.expectImport("--retry-for 1h", 7, "not valid UTF-8", "--keys-from", "with --bucket", "binary-later: 1 key in Riak, 1 in Cartwheel")
 	m.expectBodies("a+b", "v")
 	m.expectImport("--bucket \xfe", 0, `\xfe: 1 key in Riak, 1 in Cartwheel`)
 
@@ -258,7 +267,7 @@ func testBinaryNames(m migration) {
 	for _, row := range []struct {
 		keys, text string
 		code       int
-	}{{"a+b\r\n\n%9F%ff", "2 keys in Riak", 0}, {"typo", "not in Riak", 1}, {"100%", "line 1", 1}, {"\n", "is empty", 1}} {
+	}{{"a+b\r\n\n%9F%ff", "2 keys in Riak", 0}, {"typo", "not in Riak", 7}, {"100%", "line 1", 1}, {"\n", "is empty", 1}} {
 		e2e.WriteFile(m.t, file, row.keys)
 		m.expectImport("--replace --bucket binary --keys-from "+file, row.code, row.text)
 	}
@@ -270,7 +279,7 @@ func testUnreadableKeys(m migration) {
 		m.set(fmt.Sprint("bad", i), riakUnreadable)
 		m.set(fmt.Sprint("good", i), riakText("v"))
 	}
-	m.expectImport("--retry-for 1h", 1, "20 copied, 20 failed", "/bad19: ", "the likely cause")
+	m.expectImport("--retry-for 1h", 7, "20 copied, 20 failed", "/bad19: ", "the likely cause")
 }
 
 func testLargeValues(m migration) {
@@ -278,7 +287,7 @@ func testLargeValues(m migration) {
 	m.set("k", riakText("old"))
 	m.expectImport("", 0)
 	m.set("k", riakText("small"), riakText(large))
-	m.expectImport("--replace --keep-props", 1, "/k: ", "max_value_bytes")
+	m.expectImport("--replace --keep-props", 7, "/k: ", "max_value_bytes")
 	m.expectBodies("k", "old")
 
 	largest := strings.Repeat(large, 4)
@@ -288,7 +297,7 @@ func testLargeValues(m migration) {
 	m.expectBodies("largest", largest)
 
 	m.set("largest", riakText(strings.Repeat(large, 9)))
-	m.expectImport("--replace", 1, "/largest: the object is larger than 16 MiB")
+	m.expectImport("--replace", 7, "/largest: the object is larger than 16 MiB")
 }
 
 func testDryRunAndProperties(m migration) {
@@ -299,7 +308,7 @@ func testDryRunAndProperties(m migration) {
 
 	m.bucket.Type = "tuned"
 	m.set("k", riakText("v"))
-	notes := []string{"backend is set in Riak", "sloppy_quorum is false in Riak", `owner is bill\x1b[2Jing in Riak`, "n_val is 2 in Riak"}
+	notes := []string{"backend is set in Riak", `owner is bill\x1b[2Jing in Riak`}
 	m.expectImport("--dry-run --checkpoint "+filepath.Join(m.t.TempDir(), "missing", "state"), 0, notes...)
 	m.reap("k")
 	for _, dry := range []bool{true, false} {
@@ -307,6 +316,9 @@ func testDryRunAndProperties(m migration) {
 		if types, err := m.client.Types(m.t.Context()); err != nil || slices.Contains(types, "tuned") == dry {
 			m.t.Errorf("with --dry-run=%t, the types are %v, %v", dry, types, err)
 		}
+	}
+	if props, err := m.client.TypeProperties(m.t.Context(), "tuned"); err != nil || props["n_val"] != 2.0 || props["sloppy_quorum"] != false {
+		m.t.Errorf("the new type has the properties %v, %v", props, err)
 	}
 }
 
@@ -327,7 +339,7 @@ func testProxyThatChangesPaths(m migration) {
 	m.set("c+d", riakText("v"))
 	m.set("a b", riakTombstone) // Riak returns this tombstone for a+b.
 	m.riak.withLock(func() { m.riak.decodesPlus = true })
-	m.expectImport("--replace --delete-surplus", 1, `/c+d: the key's name reaches Riak as "c d"`)
+	m.expectImport("--replace --delete-surplus", 7, `/c+d: the key's name reaches Riak as "c d"`)
 	m.expectBodies("a+b", "v")
 }
 
@@ -362,9 +374,41 @@ func (m migration) interruptInLaterBucket(flags string) string {
 	return flags
 }
 
-func testResumeNamesWhatItSkips(m migration) {
+// In a consistent type, a deleted key leaves no trace, like a reaped key in any other type.
+func testResumeWritesNoFinishedKey(m migration) {
+	m.bucket.Type = "strong"
 	m.set("k", riakText("v"))
-	m.expectImport(m.interruptInLaterBucket(""), 0, "/skipped: resumed from the checkpoint")
+	flags := m.interruptInLaterBucket("")
+	m.expectCommand("delete finished k --type strong", 0)
+
+	m.expectImport(flags, 7, "finished/k: the interrupted import had passed this key", "20 keys in Riak, 20 in Cartwheel")
+	m.expectBodies("k")
+	m.expectImport(flags+" --replace", 0, "1 copied")
+	m.expectBodies("k", "v")
+}
+
+func testQuorumsAreCopied(m migration) {
+	m.bucket.Type = "replicated"
+	m.expectCommand("type create replicated", 0)
+	m.riak.withLock(func() { m.riak.otherTypes = map[string]string{"replicated": `"allow_mult":false,"n_val":2,"dw":"all"`} })
+	expectProps := func(bucket, flags, note, want string) {
+		m.t.Helper()
+		m.riak.set("replicated", bucket, "k", riakText("v"))
+		m.expectImport("--bucket "+bucket+flags, 0, note, "1 copied")
+
+		props, err := m.client.Properties(m.t.Context(), client.Bucket{Type: "replicated", Name: bucket})
+		if got := fmt.Sprint(props["allow_mult"], props["n_val"] == 2.0, props["dw"] == "all"); err != nil || got != want {
+			m.t.Errorf("%s has the properties %v, %v", bucket, props, err)
+		}
+	}
+
+	expectProps("empty", "", "set n_val to 2 to match Riak", "false true true")
+	expectProps("kept", " --keep-props", "n_val is 2 in Riak", "true false false")
+
+	// The tombstone prevents a change of n_val.
+	m.expectCommand("put emptied old v --type replicated", 0)
+	m.expectCommand("delete emptied old --type replicated", 0)
+	expectProps("emptied", "", "n_val and quorums are not copied", "false false false")
 }
 
 func testResumedLastPassRetriesFailedKeys(m migration) {

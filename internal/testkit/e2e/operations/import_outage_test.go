@@ -20,7 +20,8 @@ func testOutdatedReplicas(m migration) {
 		m.riak.withLock(func() {
 			m.riak.outdated = map[client.Key][]riakValue{m.bucket.Key("updated"): {value("1")}, m.bucket.Key("deleted"): {value("1")}}
 		})
-		m.expectImport("--keep-props", 0, "2 copied")
+		m.expectImport("--keep-props "+m.quickPass(), 0, "2 copied")
+		m.expectImport("--keep-props", 7, "/updated: the key has different values", "/deleted: the key was deleted in Riak")
 		m.expectImport("--keep-props --replace --delete-surplus", 0, "1 copied", "1 deleted from Cartwheel")
 		m.expectCommand("export "+m.bucket.Name+" --type="+cmp.Or(typ, "default"), 0, "4242", "exported 1 key")
 	}

@@ -16,15 +16,46 @@ func TestImportFromRiak(t *testing.T) {
 	t.Parallel()
 	node := startSingleNode(t)
 	// The manual's dry run needs a node that lacks the type shop.
-	t.Run("document", func(t *testing.T) { testImportAsDocumented(singleNode{t, node.Dev}, startFakeRiak(t)) })
+	t.Run("document", func(t *testing.T) {
+		n := singleNode{t, node.Dev}
+		defer n.dropAllBuckets()
+		testImportAsDocumented(n, startFakeRiak(t))
+	})
 	for name, test := range map[string]func(singleNode, *fakeRiak, string){
 		"objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
 		"data types": testImportDataTypes, "consistent type": testImportConsistentType,
 	} {
 		t.Run(name, func(t *testing.T) {
 			riak := startFakeRiak(t)
-			test(singleNode{t, node.Dev}, riak, "import --from-riak "+riak.url)
+			n := singleNode{t, node.Dev}
+			defer n.dropAllBuckets()
+			test(n, riak, "import --from-riak "+riak.url)
 		})
+	}
+}
+
+// dropAllBuckets prepares the node for the next test, whose import would report these buckets as only in Cartwheel.
+func (n singleNode) dropAllBuckets() {
+	t := n.t
+	c, err := client.New(client.Config{Endpoints: []string{n.HTTPAddr(0)}, Timeout: e2e.ShortTimeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	types, err := c.Types(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, typ := range types {
+		for name, err := range c.Buckets(t.Context(), typ, client.ListOptions{}) {
+			if err == nil {
+				_, err = c.DropBucket(t.Context(), client.Bucket{Type: typ, Name: name}, client.DropOptions{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }
 
@@ -80,7 +111,7 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	set("tombstones", riakTombstone, riakTombstone)
 	set("reaped")
 	riak.withLock(func() { riak.failingLists = 1 })
-	n.expectCommand(command, 0, "11 keys in Riak, 11 in Cartwheel; 11 copied, 2 with siblings, 2 deleted in Riak\n", "pw is 2 in Riak but 0 in Cartwheel", "precommit is set")
+	n.expectCommand(command, 0, "11 keys in Riak, 11 in Cartwheel; 11 copied, 2 with siblings, 2 deleted in Riak\n", "precommit is set")
 	n.expectCommand(command, 0, "0 copied, 11 already present")
 	for _, key := range names {
 		expectValues(key, key)
@@ -101,12 +132,12 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	set("a b", riakText("changed"))
 	set("survivor", riakText("alive"), riakText("beside"))
 	set("..", riakTombstone)
-	n.expectCommand(command, 1, "1 copied", "3 different and left unchanged", "1 only in Cartwheel", "rich: the key was deleted in Cartwheel",
+	n.expectCommand(command, 7, "1 copied", "3 different and left unchanged", "1 only in Cartwheel", "rich: the key was deleted in Cartwheel",
 		"resolved: the key has different values in Cartwheel")
 	expectValues("resolved", "a")
 	expectValues("a b", "a b")
 	expectValues("survivor", "alive", "beside")
-	n.expectCommand(command+" --replace", 1, "3 copied", "..: the key was deleted in Riak")
+	n.expectCommand(command+" --replace", 7, "3 copied", "..: the key was deleted in Riak")
 	expectValues("resolved", "a", "b")
 	expectValues("a b", "changed")
 	n.expectCommand("bucket drop --yes --type shop "+bucket.Name, 0)
@@ -121,7 +152,7 @@ func testImportConsistentType(n singleNode, riak *fakeRiak, command string) {
 	n.expectCommand("put names ann 2 --type strong --if-absent", 7, "the key has version")
 	n.expectCommand(command, 0, "0 copied, 1 already present")
 	riak.set("strong", "names", "ann", riakText("changed"))
-	n.expectCommand(command, 1, "1 different and left unchanged")
+	n.expectCommand(command, 7, "1 different and left unchanged")
 	n.expectCommand(command+" --replace", 0, "1 copied")
 	n.expectCommand("delete names ann --type strong", 0)
 	n.expectCommand(command, 0, "1 copied")
@@ -157,7 +188,7 @@ func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
 		n.expectCommand(importType, 0, "1 key in Riak, 1 in Cartwheel; 1 copied, 1 deleted in Riak")
 		n.expectCommand(importType, 0, "0 copied, 1 already present")
 		riak.set(row.typ, "typed", "k", riakTyped(dataType, row.second))
-		n.expectCommand(importType, 1, "1 different and left unchanged")
+		n.expectCommand(importType, 7, "1 different and left unchanged")
 		expectValue(row.typ, row.first)
 		n.expectCommand(importType+" --replace", 0, "1 copied")
 		expectValue(row.typ, row.second)
@@ -165,18 +196,18 @@ func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
 
 	riak.set("", "typed", "k", riakTyped("counter", "2"), riakTyped("counter", "3"))
 	n.expectCommand("delete typed k", 0)
-	n.expectCommand(command+"default", 1, "the key was deleted in Cartwheel")
+	n.expectCommand(command+"default", 7, "the key was deleted in Cartwheel")
 	n.expectCommand(command+"default --replace", 0, "1 copied")
 	expectValue("", "5")
 
 	riak.set("tags", "typed", "k", riakTyped("set", `["a",null]`))
-	n.expectCommand(command+"tags --replace", 1, "1 failed", "each element of a set must be a string")
+	n.expectCommand(command+"tags --replace", 7, "1 failed", "each element of a set must be a string")
 	expectValue("tags", `["b","c"]`)
 	riak.set("visitors", "typed", "a", riakTyped("hll", "7"))
 	riak.set("visitors", "typed", "b", riakTyped("hll", "8"))
-	n.expectCommand(command+"visitors", 1, "2 keys not imported: the HyperLogLog sketches of Riak use a different hash function")
+	n.expectCommand(command+"visitors", 7, "2 keys not imported: the HyperLogLog sketches of Riak use a different hash function")
 	n.expectCommand("type create taken", 0)
-	n.expectCommand(command+"taken", 1, "not imported: the bucket type has the data type set in Riak but no data type in Cartwheel")
+	n.expectCommand(command+"taken", 7, "not imported: the bucket type has the data type set in Riak but no data type in Cartwheel")
 }
 
 func testImportFailures(n singleNode, riak *fakeRiak, command string) {
@@ -187,13 +218,14 @@ func testImportFailures(n singleNode, riak *fakeRiak, command string) {
 	riak.set("", "odd", "two", riakText("a"), riakText("b"))
 	riak.set("", "used", "k", riakText("v"))
 	n.expectCommand("put used mine v", 0)
-	n.expectCommand(command, 1, "4 keys in Riak, 1 in Cartwheel; 1 copied, 3 failed", "odd/large: ", "not valid UTF-8",
+	n.expectCommand(command, 7, "4 keys in Riak, 1 in Cartwheel; 1 copied, 3 failed", "odd/large: ", "not valid UTF-8",
 		"cannot read all of its values as one counter", "keeps only one value per key",
-		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 1 of 2 buckets")
+		"used/mine: the key is only in Cartwheel",
+		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 2 of 2 buckets")
 	n.expectCommand(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
 	n.expectCommand(command+" --type none", 1, `has no bucket type "none"`)
 	riak.withLock(func() { riak.failingLists = 1 })
-	n.expectCommand(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is incomplete: "timeout"`)
+	n.expectCommand(command+" --bucket used --retry-for 0s", 7, `read from Riak: the list is incomplete: "timeout"`)
 	n.expectCommand("import", 2, "--from-riak")
 	n.expectCommand("import --from-riak http://"+n.HTTPAddr(0), 2, "both the source and the target")
 	// If the two addresses are swapped, nothing must be written to Riak.
@@ -210,11 +242,16 @@ func testImportResumesFromCheckpoint(n singleNode, riak *fakeRiak, command strin
 	command += " --retry-for 0s --checkpoint " + filepath.Join(dir, "state")
 	riak.withLock(func() { riak.failsAfter = 1050 })
 	n.expectCommand(command, 1, "the import stopped after", "read from Riak: ")
-	// The resumed import must not read the first 1,000 keys again. The margin allows for late
-	// requests of the first run.
-	riak.withLock(func() { riak.failsAfter, riak.reads = 500, 0 })
-	n.expectCommand(command+" --replace", 1, "belongs to a different import")
+
+	// The continued import compares the first 1,000 keys again.
+	riak.withLock(func() { riak.failsAfter, riak.reads = 0, 0 })
+	n.expectCommand(command+" --keep-props", 1, "another input")
 	n.expectCommand(command, 0, "1100 keys in Riak, 1100 in Cartwheel")
+	riak.withLock(func() {
+		if riak.reads < 1100 {
+			n.t.Errorf("the continued import has read only %d keys", riak.reads)
+		}
+	})
 	if left := e2e.ReadDir(n.t, dir); len(left) > 0 {
 		n.t.Errorf("the checkpoint was not removed: %v", left)
 	}
