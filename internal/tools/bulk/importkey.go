@@ -144,10 +144,24 @@ func (c *keyCopy) readSource(ctx context.Context) error {
 	return nil
 }
 
+// readOptions returns the options for a read of all of the key's values in Cartwheel. A consistent type needs none, and
+// would warn of them.
+func (c *keyCopy) readOptions(ctx context.Context) (client.GetOptions, error) {
+	if consistent, err := c.to.isConsistent(ctx); consistent || err != nil {
+		return client.GetOptions{}, err
+	}
+	return client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings}, nil
+}
+
 // readTarget returns the fingerprints of the key's values in Cartwheel, and the context of the
 // read. The context is empty if the key was never written.
 func (c *keyCopy) readTarget(ctx context.Context) (have []string, readContext string, err error) {
-	o, err := c.to.client.Get(ctx, c.key, client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings})
+	opts, err := c.readOptions(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+
+	o, err := c.to.client.Get(ctx, c.key, opts)
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		return nil, missing.Context, nil
 	}

@@ -216,6 +216,9 @@ func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any
 		planned["allow_mult"] = true
 	}
 	maps.Copy(planned, props)
+	if props["dw"] != nil {
+		delete(planned, "dw_follows_w")
+	}
 	m.missingType = props
 	return planned, nil
 }
@@ -240,6 +243,10 @@ func (m *Importer) quorumPropsToCopy(riakProps, localProps map[string]any) map[s
 	quorums := map[string]any{}
 	for _, name := range differingProps(quorumProps, riakProps, localProps) {
 		quorums[name] = riakProps[name]
+	}
+	// A node reports an unset dw as "quorum", but lowers it with a request's w, which Riak does not.
+	if dw := riakProps["dw"]; dw != nil && localProps["dw_follows_w"] == true {
+		quorums["dw"] = dw
 	}
 	return quorums
 }

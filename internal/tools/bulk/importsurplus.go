@@ -98,7 +98,12 @@ func (c *keyCopy) deleteOnce(ctx context.Context) error {
 
 // headTarget returns the key's object in Cartwheel without its values, or nil if the key has no value.
 func (c *keyCopy) headTarget(ctx context.Context) (*client.Object, error) {
-	o, err := c.to.client.Head(ctx, c.key, client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings})
+	opts, err := c.readOptions(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	o, err := c.to.client.Head(ctx, c.key, opts)
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil
 	}

@@ -170,7 +170,7 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		typ, path = path[1], path[2:]
 	}
 	props, known := map[string]string{
-		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`,
+		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":1,"precommit":[{"mod":"m","fun":"f"}]`,
 		"strong": `"allow_mult":false,"consistent":true`, "plain": `"allow_mult":true`,
 		"tuned": `"allow_mult":false,"backend":"memory","sloppy_quorum":false,"owner":"bill\u001b[2Jing","big_vclock":50,"n_val":2`,
 	}[typ]

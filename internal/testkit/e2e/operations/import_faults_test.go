@@ -382,22 +382,22 @@ func testResumeWritesNoFinishedKey(m migration) {
 	m.expectCommand("delete finished k --type strong", 0)
 
 	m.expectImport(flags, 7, "finished/k: the interrupted import had passed this key", "20 keys in Riak, 20 in Cartwheel")
-	m.expectBodies("k")
+	m.expectCommand("get finished k --type strong", 3)
 	m.expectImport(flags+" --replace", 0, "1 copied")
-	m.expectBodies("k", "v")
+	m.expectCommand("get finished k --type strong", 0, "v")
 }
 
 func testQuorumsAreCopied(m migration) {
 	m.bucket.Type = "replicated"
 	m.expectCommand("type create replicated", 0)
-	m.riak.withLock(func() { m.riak.otherTypes = map[string]string{"replicated": `"allow_mult":false,"n_val":2,"dw":"all"`} })
+	m.riak.withLock(func() { m.riak.otherTypes = map[string]string{"replicated": `"allow_mult":false,"n_val":2,"dw":"quorum"`} })
 	expectProps := func(bucket, flags, note, want string) {
 		m.t.Helper()
 		m.riak.set("replicated", bucket, "k", riakText("v"))
 		m.expectImport("--bucket "+bucket+flags, 0, note, "1 copied")
 
 		props, err := m.client.Properties(m.t.Context(), client.Bucket{Type: "replicated", Name: bucket})
-		if got := fmt.Sprint(props["allow_mult"], props["n_val"] == 2.0, props["dw"] == "all"); err != nil || got != want {
+		if got := fmt.Sprint(props["allow_mult"], props["n_val"] == 2.0, props["dw_follows_w"] != true); err != nil || got != want {
 			m.t.Errorf("%s has the properties %v, %v", bucket, props, err)
 		}
 	}

@@ -24,18 +24,19 @@ func TestImportThatSucceedsHasCopiedEverything(t *testing.T) {
 		t.Run(fmt.Sprint(history), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, history))
 			m := newMigration(t, node, fmt.Sprint("random", history))
+			defer m.dropAllBuckets()
 			if err := m.client.SetTypeProperties(t.Context(), m.bucket.Type, map[string]any{"allow_mult": true}); err != nil {
 				t.Fatal(err)
 			}
-			for _, flags := range []string{"", "--replace", "--replace --delete-surplus", "--replace --delete-surplus"} {
-				m.changeRandomly(random, flags != "")
+			for pass, flags := range []string{m.quickPass(), "--replace", "--replace --delete-surplus", "--replace --delete-surplus"} {
+				m.changeRandomly(random, pass > 0)
 				exits[m.checkPass(flags)]++
 			}
 		})
 	}
 	t.Attr("exits", fmt.Sprint(exits))
-	if len(exits) != 2 || exits[0] == 0 || exits[1] == 0 {
-		t.Errorf("the exit codes %v must be 0 and 1", exits)
+	if len(exits) != 3 || exits[0] == 0 || exits[1] == 0 || exits[7] == 0 {
+		t.Errorf("the exit codes %v must be 0, 1 and 7", exits)
 	}
 }
 
@@ -125,10 +126,8 @@ func (m migration) checkPass(flags string) int {
 		}
 		slices.Sort(want)
 
-		// A key from an earlier pass may stay only if Riak has no trace of it, and surplus keys are kept.
 		_, hasTrace := m.riak.objects[key]
-		isTracked := len(before[i]) > 0 && (hasTrace || strings.Contains(flags, "--delete-surplus"))
-		mustMatch := code == 0 && (m.riak.listed[key] || isTracked || hasSilentList && hasTrace)
+		mustMatch := code == 0 && (m.riak.listed[key] || len(before[i]) > 0 || hasSilentList && hasTrace)
 		got := m.describeStored(key.Key)
 		if !slices.Equal(got, want) && (mustMatch || !slices.Equal(got, before[i])) {
 			m.t.Errorf("import %s exited with %d, and %v went from %q to %q, but Riak has %q:\n%s", flags, code, key, before[i], got, want, p.Stdout.String())

@@ -148,7 +148,10 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 func testImportConsistentType(n singleNode, riak *fakeRiak, command string) {
 	command += " --type strong"
 	riak.set("strong", "names", "ann", riakText("1"))
-	n.expectCommand(command, 0, "1 copied")
+	first, code := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: append(strings.Fields(command), "--endpoint", n.HTTPAddr(0))})
+	if code != 0 || first.Stdout.CheckContains("1 copied") != nil || first.Stderr.CheckContains("have no effect") == nil {
+		n.t.Errorf("the first import has exited with %d: %s", code, first.Stderr.String())
+	}
 	n.expectCommand("put names ann 2 --type strong --if-absent", 7, "the key has version")
 	n.expectCommand(command, 0, "0 copied, 1 already present")
 	riak.set("strong", "names", "ann", riakText("changed"))
