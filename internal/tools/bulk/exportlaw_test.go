@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/recordfile"
@@ -26,7 +25,7 @@ import (
 func connectTo(m *nodetest.Node) (c *client.Client, mayMissWrites func() bool) {
 	var isWarned atomic.Bool
 	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) {
-		if strings.Contains(text, coverage.MissedWritesWarning) {
+		if strings.Contains(text, "can miss writes") {
 			isWarned.Store(true)
 		}
 	}})
