@@ -14,6 +14,10 @@ import (
 // twice a second.
 const dropIdleTimeout = 10 * time.Second
 
+// ErrDropPartial is matched by the error of a drop that has deleted all that it could, but may have left keys or expired
+// values. For example, only unreachable members may have some keys. The error's text gives the reason.
+var ErrDropPartial = errors.New("the drop is incomplete")
+
 // DropOptions are the options of [Client.DropBucket].
 type DropOptions struct {
 	// Before is the cutoff time. Keys that were written after it, according to the nodes' clocks,
@@ -40,7 +44,7 @@ type Dropped struct {
 //
 // DropBucket blocks until the drop has finished. Canceling ctx stops the drop. If the response is
 // interrupted, the client resumes the drop, on another endpoint if possible. The result is valid
-// even if there is an error. A [*QuorumError] means that too few nodes responded.
+// even if there is an error. A [*QuorumError] means that too few nodes responded. See also [ErrDropPartial].
 func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions) (Dropped, error) {
 	return c.dropPatiently(ctx, bucket, url.Values{}, opts)
 }
@@ -76,7 +80,7 @@ func (c *Client) dropPatiently(ctx context.Context, bucket Bucket, query url.Val
 		}
 
 		refusal, isRefused := errors.AsType[*StatusError](err)
-		isPermanent := Denied(err) || isRefused && refusal.Status < 500 && !errors.Is(err, ErrRateLimited)
+		isPermanent := errors.Is(err, ErrDropPartial) || Denied(err) || isRefused && refusal.Status < 500 && !errors.Is(err, ErrRateLimited)
 		if err == nil || !hasStarted || isPermanent || time.Since(failingSince) >= opts.RetryFor {
 			return progress, err
 		}
@@ -110,8 +114,9 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, prog
 			return progress, resp.statusError()
 		}
 		droppedBefore := progress.Dropped
-		if err = progress.readProgress(resp, opts.Progress, c.cfg.OnWarning); err == nil {
-			return progress, nil
+		err = progress.readProgress(resp, opts.Progress)
+		if err == nil || errors.Is(err, ErrDropPartial) {
+			return progress, err
 		}
 		if progress.Dropped > droppedBefore {
 			failures = 0
@@ -128,7 +133,7 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, prog
 
 // readProgress reads the progress lines of one response into d, calls progress for each line, and
 // closes the response. It returns nil if the drop has finished.
-func (d *Dropped) readProgress(resp *response, progress func(Dropped), warn func(string)) error {
+func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
 	defer func() { _ = resp.stream.Close() }() // the outcome is already known
 	body := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(body)
@@ -140,7 +145,8 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped), warn func
 			Dropped int64     `json:"dropped"`
 			Kept    int64     `json:"kept"`
 			Done    bool      `json:"done"`
-			Warning string    `json:"warning"`
+			Partial bool      `json:"partial"`
+			Warning string    `json:"warning"` // takes the place of Partial and Error in the PreviousRelease
 			Error   string    `json:"error"`
 		}
 		body.remaining = maxResponseBytes
@@ -156,10 +162,11 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped), warn func
 		if progress != nil {
 			progress(*d)
 		}
-		if line.Warning != "" && warn != nil {
-			warn(line.Warning)
-		}
 		switch {
+		case line.Partial:
+			return fmt.Errorf("client: %w: %s", ErrDropPartial, line.Error)
+		case line.Done && line.Warning != "":
+			return fmt.Errorf("client: %w: %s", ErrDropPartial, line.Warning)
 		case line.Error != "":
 			return &QuorumError{Endpoint: resp.endpoint, Message: line.Error}
 		case line.Done:

@@ -4420,15 +4420,15 @@ components:
               kept:
                 description: The number of keys that were kept because they were written after `before`.
                 type: integer
+              partial:
+                description: The drop has run to its end, but may have left keys or expired values, for the reason in `error`.
+                type: boolean
               prefix:
                 description: The prefix as the node has decoded it. A drop of all keys has none.
                 type: string
               total:
                 description: The number of keys when the drop started. It is 0 until the keys have been counted.
                 type: integer
-              warning:
-                description: The last line has a warning if the members that could not be read are enough for a write quorum.
-                type: string
             required:
               - before
               - total

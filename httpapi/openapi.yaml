@@ -1727,7 +1727,7 @@ components:
               dropped: {type: integer}
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
-              warning: {type: string, description: "The last line has a warning if the members that could not be read are enough for a write quorum."}
+              partial: {type: boolean, description: "The drop has run to its end, but may have left keys or expired values, for the reason in `error`."}
               error: {type: string}
               code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     Properties:

@@ -55,7 +55,7 @@ func TestCorrectedClockAppliesToTheNextWrite(t *testing.T) {
 				wantTimestamp(t, m, "after", 0)
 
 				time.Sleep(time.Second)
-				m.Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "")
+				nodetest.WantContains(t, m.Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"kept":1,"partial":true`)
 				m.Want(http.StatusNotFound, "GET", "/buckets/b/keys/after", "")
 				m.Get("during", "v")
 

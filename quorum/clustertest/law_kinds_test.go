@@ -3,6 +3,7 @@ package clustertest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -133,6 +134,10 @@ func deleteByClient(x *trial) {
 func drop(x *trial) {
 	x.withClient(func(c *client.Client, _ client.Quorum) error {
 		_, err := c.DropPrefix(context.Background(), x.clientBucket(), x.key.Key, client.DropOptions{})
+		if errors.Is(err, client.ErrDropPartial) {
+			x.noteWarning(err.Error())
+			return nil
+		}
 		return err
 	})
 }

@@ -16,7 +16,6 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
@@ -78,6 +77,7 @@ type drop struct {
 	total, dropped, kept atomic.Int64
 	lacksOwners          atomic.Bool  // a list has read fewer owners than the quorums in options need
 	mayMissWrites        atomic.Bool  // see listing.Query
+	keptFutureKeys       atomic.Bool  // a key was kept whose timestamp lies in the future
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 	freeErr              error        // why expired values may remain; set before the drop ends
 }
@@ -90,7 +90,7 @@ type dropProgress struct {
 	Dropped int64     `json:"dropped"`
 	Kept    int64     `json:"kept"`
 	Done    bool      `json:"done,omitempty"`
-	Warning string    `json:"warning,omitempty"`
+	Partial bool      `json:"partial,omitempty"` // the drop has run to its end, and Error says what it may have left
 	Error   string    `json:"error,omitempty"`
 	Code    string    `json:"code,omitempty"`
 }
@@ -127,15 +127,8 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	log.Info("bucket drop started", "client", r.RemoteAddr)
 	err := d.runWithProgress(r.Context(), c)
 	err = c.RevocationOr(err)
-	last := d.currentProgress()
-	last.Warning = d.warning()
-	if last.Done = err == nil; !last.Done {
-		e := ListError(err)
-		if last.Error = e.Message(c.V1); c.V1 {
-			last.Code = e.StableCode()
-		}
-	}
-	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
+	last := d.lastLine(err, c.V1)
+	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "partial", last.Partial, "err", err)
 	_ = last.send(c) // An error means that the client has disconnected.
 	return nil
 }
@@ -206,17 +199,25 @@ func (d *drop) currentProgress() dropProgress {
 	return dropProgress{Before: d.before, Prefix: d.prefix, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
 }
 
-// warning returns the reasons why keys may have survived the drop, or "".
-func (d *drop) warning() string {
-	var sentences []string
-	if d.mayMissWrites.Load() {
-		cutoff := d.before.Format(time.RFC3339Nano)
-		sentences = append(sentences, coverage.MissedWritesWarning, "To keep newer keys, set before to "+cutoff+" when you repeat the drop.")
+// lastLine returns the line that ends the response to a drop that has ended with err.
+func (d *drop) lastLine(err error, isV1 bool) dropProgress {
+	last := d.currentProgress()
+	if shortfall := d.shortfall(); err == nil && shortfall != "" {
+		last.Partial = true
+		err = errors.New(shortfall)
 	}
-	if d.freeErr != nil {
-		sentences = append(sentences, "Some expired values may still take disk space ("+web.OneLine(d.freeErr)+"). Repeat the drop with the same before to free them.")
+
+	if err == nil {
+		last.Done = true
+		return last
 	}
-	return strings.Join(sentences, " ")
+
+	e := ListError(err)
+	last.Error = e.Message(isV1)
+	if isV1 {
+		last.Code = e.StableCode()
+	}
+	return last
 }
 
 // send sends the progress to the client as one line of JSON, and flushes it.
@@ -283,7 +284,7 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 }
 
 // freeExpired frees the space of the expired values, which the list omits and the drop does not count.
-// A failure causes only a warning, because no reader can see those values.
+// A failure makes the drop partial, but does not stop it, because no reader can see those values.
 func (d *drop) freeExpired(ctx context.Context) {
 	background := d.group.cfg.Background
 	if background.FreeExpired == nil || ctx.Err() != nil {
@@ -415,7 +416,7 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 		return false, err
 	}
 	d.unchargedBytes.Add(int64(got.Object.Size()))
-	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
+	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && d.keeps(s.Time) }) {
 		return true, nil
 	}
 	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})

@@ -24,7 +24,7 @@ func (d *drop) deleteVersionIfOld(ctx context.Context, key ring.Key) (kept bool,
 		return false, err
 	}
 	d.unchargedBytes.Add(int64(len(got.Value.Body)))
-	if got.Value.Time.Wall().After(d.before) {
+	if d.keeps(got.Value.Time) {
 		return true, nil
 	}
 	done, err := service.Do(ctx, cas.Request{Key: key, Kind: register.Delete, Timeout: timeout,

@@ -49,5 +49,10 @@ func TestDropDeletesOnlyTheOldVersionThatItRead(t *testing.T) {
 		if err != nil || kept != test.wantKept || (key.state.Value != nil) != kept || (d.dropped.Load() == 0) != kept {
 			t.Errorf("%+v: kept %v, %v, with the value %v and %d keys dropped", test, kept, err, key.state.Value, d.dropped.Load())
 		}
+
+		isFromTheFuture := test.age < 0
+		if last := d.lastLine(nil, true); last.Done == isFromTheFuture || last.Partial != isFromTheFuture {
+			t.Errorf("%+v: the last line is %+v", test, last)
+		}
 	}
 }

@@ -40,14 +40,14 @@ func TestDropWaitsForMemory(t *testing.T) {
 	})
 }
 
-func TestDropWarnsIfExpiredValuesRemain(t *testing.T) {
+func TestDropIsPartialIfExpiredValuesRemain(t *testing.T) {
 	fail := func(context.Context, ring.Key, time.Time, func(context.Context, string) error) error {
 		return errors.New("member n2: the disk has failed")
 	}
 	d := &drop{group: New(Config{Background: &Background{FreeExpired: fail}})}
 
 	d.freeExpired(t.Context())
-	if warning := d.warning(); !strings.Contains(warning, "expired values may still take disk space (member n2") {
+	if warning := d.shortfall(); !strings.Contains(warning, "expired values may still take disk space (member n2") {
 		t.Errorf("the warning is %q", warning)
 	}
 }

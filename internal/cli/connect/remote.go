@@ -5,7 +5,6 @@ package connect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -152,12 +151,7 @@ func (r *Remote) NewClient() (*client.Client, error) {
 		return nil, err
 	}
 	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.reportWarning, r.ringAware
-	cfg.OnLocalScan = func(zone string) {
-		if r.OnLocalScan != nil {
-			r.OnLocalScan(zone)
-		}
-		r.warn(fmt.Sprintf("This result comes from the zone %q, and may lack recent writes of other zones; --scope cluster reads all zones.", zone))
-	}
+	cfg.OnLocalScan = r.OnLocalScan
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, exit.Usagef("%v", errmsg.Plain(err))

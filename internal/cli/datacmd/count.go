@@ -29,7 +29,8 @@ func newCountCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "count BUCKET",
 		Short: "Count the keys in a bucket",
 		Long: `Print the number of keys in a bucket. The nodes scan the bucket but do not transfer the keys. If
-some partitions cannot be counted, the command fails without printing a number.`,
+some partitions cannot be counted, the command fails without printing a number. The exit code is 7 if
+the number may lack writes that only unreachable members have.`,
 		Example: `  cartwheel count fruit
   cartwheel count fruit --prefix a --json`,
 		Args: cmdutil.RangeArgs(1, 1),
@@ -43,7 +44,8 @@ some partitions cannot be counted, the command fails without printing a number.`
 				if n == 0 {
 					defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 				}
-				return cmdutil.PrintResult(cmd, asJSON, countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}, fmt.Sprintln(n))
+				err = cmdutil.PrintResult(cmd, asJSON, countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}, fmt.Sprintln(n))
+				return cmp.Or(err, remote.CheckComplete())
 			})
 		},
 	}

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ func newKeysCmd(remote *connect.Remote) *cobra.Command {
 		Short: "List the keys in a bucket",
 		Long: `Print the keys in a bucket, one per line. Without --prefix, this scans the whole bucket. If some
 partitions cannot be listed, the command fails and the keys printed so far are an incomplete list.
+The exit code is 7 if the list may lack writes that only unreachable members have.
 
 Keys can contain any bytes, including line breaks. With --json, each key is a string, or an object
 {"base64":"..."} if the key is not valid UTF-8.
@@ -104,7 +106,7 @@ func printList(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket,
 		if p.count == 0 && bucket.Name != "" {
 			defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 		}
-		return p.finish()
+		return cmp.Or(p.finish(), remote.CheckComplete())
 	})
 }
 

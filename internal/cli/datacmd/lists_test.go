@@ -48,10 +48,10 @@ func TestKeysPrintsOneKeyPerLine(t *testing.T) {
 	clitest.Run(t, "", "count", "b", "--prefix", "p").Expect(t, "count", 0, "4\n")
 	clitest.Run(t, "", "count", "b", "--json").Expect(t, "count in JSON", 0, "{\n  \"type\": \"default\",\n  \"bucket\": \"b\",\n  \"count\": 4\n}\n")
 	for i, want := range []string{
-		"/buckets/b/keys?encoding=url&keys=stream&timeout=480000",
-		"/buckets/b/keys?encoding=url&keys=stream&timeout=480000",
-		"/types/t/buckets/b/keys?encoding=url&keys=stream&limit=3&prefix=p%2B&sort=true&start=s&timeout=1800000",
-		"/buckets/b/keys?encoding=url&keys=count&prefix=p&timeout=480000",
+		"/buckets/b/keys?encoding=url&keys=stream&scope=cluster&timeout=480000",
+		"/buckets/b/keys?encoding=url&keys=stream&scope=cluster&timeout=480000",
+		"/types/t/buckets/b/keys?encoding=url&keys=stream&limit=3&prefix=p%2B&scope=cluster&sort=true&start=s&timeout=1800000",
+		"/buckets/b/keys?encoding=url&keys=count&prefix=p&scope=cluster&timeout=480000",
 	} {
 		if (*seen)[i] != want {
 			t.Errorf("request %d: %s, want %s", i, (*seen)[i], want)
@@ -64,7 +64,7 @@ func TestBucketsAndEmptyLists(t *testing.T) {
 	seen := serveList(f, "", "x", "y")
 	clitest.Run(t, "", "buckets").Expect(t, "buckets", 0, "x\ny\n")
 	clitest.Run(t, "", "buckets", "--type=t", "--json").Expect(t, "JSON", 0, "{\"buckets\": [\n  \"x\",\n  \"y\"\n]}\n")
-	const query, search = "/buckets?buckets=stream&encoding=url&timeout=300000", "/types?timeout=1000"
+	const query, search = "/buckets?buckets=stream&encoding=url&scope=cluster&timeout=300000", "/types?timeout=1000"
 	if want := []string{query, search, "/types/t" + query}; !slices.Equal((*seen)[:min(len(*seen), 3)], want) {
 		t.Errorf("requests %q", *seen)
 	}

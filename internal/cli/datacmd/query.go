@@ -129,7 +129,7 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket clie
 				defer noteIfIndexIsElsewhere(cmd, remote, bucket, o.index)
 			}
 		}
-		return p.finish()
+		return cmp.Or(p.finish(), remote.CheckComplete())
 	})
 }
 

@@ -58,7 +58,7 @@ See docs/develop/change-feed.md.`,
 	f.BoolVar(&w.opts.Enable, "enable", false, "turn the feed on if it is off, and keep changes for 24 hours")
 	f.StringVar(&w.opts.Prefix, "prefix", "", "include only keys that start with this prefix")
 	f.StringVar(&w.opts.Since, "since", client.SinceNow, "where to start: now, all (every existing key first) or a cursor")
-	cmdutil.AddScopeFlag(f, &w.opts.Scope)
+	f.StringVar(&w.opts.Scope, "scope", "", "local to read only the node's zone, or cluster to read all zones (default: local if N counts per zone)")
 	f.BoolVar(&w.opts.Values, "values", false, "print the value after each key")
 	f.BoolVar(&w.opts.KeepIdentical, "keep-identical", false, "print identical siblings as separate values, which an exact copy needs")
 	addResolveFlag(cmd, &w.opts.Resolve)

@@ -22,7 +22,7 @@ const (
 	Siblings  = 4
 	Quorum    = 5
 	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
-	Partial   = 7 // a backup or the result of a query has gaps, or a change of properties is unconfirmed
+	Partial   = 7 // the command has done all that it could, but its result may be incomplete
 	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
 	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
 	Gone      = 9 // the change feed may have missed changes
@@ -69,7 +69,7 @@ func Report(w io.Writer, err error) int {
 	if _, ok := errors.AsType[usageError](err); ok || isRejectedByClient(err) {
 		return Usage
 	}
-	if errors.Is(err, client.ErrChangeUnconfirmed) {
+	if errors.Is(err, client.ErrChangeUnconfirmed) || errors.Is(err, client.ErrDropPartial) {
 		return Partial
 	}
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Linearizable {

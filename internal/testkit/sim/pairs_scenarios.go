@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -77,6 +78,9 @@ func (p *pairs) dropBuckets() {
 				d := bucketDrop{span{start, time.Now()}, bucket.Name, cmp.Or(dropped.Before, time.Now())}
 				p.operator.log("drop of %v from %v: %+v, error %v", bucket, d.span, dropped, err)
 				p.record(func() { p.history.drops = append(p.history.drops, d) })
+				if errors.Is(err, client.ErrDropPartial) {
+					return nil // A fault may last until the drop has ended.
+				}
 				return err
 			})
 		}

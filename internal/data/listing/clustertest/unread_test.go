@@ -32,8 +32,8 @@ func wantScansWarn(t *testing.T, m *nodetest.Node, bucket string, want bool) {
 	}
 
 	drop := m.Want(http.StatusOK, "DELETE", "/buckets/"+bucket+"?prefix=none&confirm="+bucket, "")
-	if strings.Contains(drop.Body, missedWrites) != want {
-		t.Errorf("the drop in %s responded with %s; want a warning: %v", bucket, drop.Body, want)
+	if strings.Contains(drop.Body, missedWrites) != want || strings.Contains(drop.Body, `"done"`) == want {
+		t.Errorf("the drop in %s responded with %s; want it to be partial: %v", bucket, drop.Body, want)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestWriteOnUnreachableNodesIsMissedWithAWarning(t *testing.T) {
 
 		time.Sleep(2 * time.Second)
 		drop := "/v1/buckets/b?confirm=b&before=" + time.Now().UTC().Format(time.RFC3339)
-		nodetest.WantContains(t, near.Want(http.StatusOK, "DELETE", drop, ""), `"dropped":1,"kept":0,"done":true,"warning"`)
+		nodetest.WantContains(t, near.Want(http.StatusOK, "DELETE", drop, ""), `"dropped":1,"kept":0,"partial":true,"error"`)
 		time.Sleep(time.Second)
 
 		const strictKey = "/v1/buckets/b/keys/strict?consistency=quorum"

@@ -1,0 +1,64 @@
+package datacmd_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/data/index"
+	"cartwheel/internal/testkit/clitest"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+func TestScanThatMayMissWritesPrintsItsResultAndExitsWith7(t *testing.T) {
+	const object = `{"objects":[{"key":"a","status":200,"value":"v"}]%s}`
+	for _, test := range []struct{ command, body, want, warning string }{
+		{"count b", `{"count":1}%.0s`, "1\n", coverage.MissedWritesWarning},
+		{"keys b", `{"keys":["a"]}{"keys":[]%s}`, "a\n", coverage.MissedWritesWarning},
+		{"keys b --json", `{"keys":["a"]}{"keys":[]%s}`, "{\"keys\": [\n  \"a\"\n]}\n", coverage.MissedWritesWarning},
+		{"keys b --values", object, "a\tv\n", coverage.MissedWritesWarning},
+		{"buckets", `{"buckets":["a"]}{"buckets":[]%s}`, "a\n", coverage.MissedWritesWarning},
+		{"query b $key a z", `{"keys":["a"]%s}`, "a\n", coverage.MissedWritesWarning},
+		{"query b x_bin a --partial", `{"keys":["a"]%s}`, "a\n", index.UncertainWarning},
+	} {
+		run := func(header, field string) clitest.Result {
+			server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+				isScan := strings.Contains(r.URL.Path, "/buckets")
+				if isScan && r.FormValue("scope") != "cluster" {
+					t.Errorf("%s does not read all zones: %s", test.command, r.URL)
+				}
+				w.Header().Set("X-Cartwheel-Warning", header)
+				fmt.Fprintf(w, test.body, field)
+			}))
+			return clitest.Run(t, "", append(strings.Fields(test.command), "--endpoint", server.URL)...)
+		}
+
+		run("Another warning.", "").Expect(t, test.command+" with another warning", 0, test.want, "Another warning")
+		run("Another warning. "+test.warning, "").Expect(t, test.command, 7, test.want, "writes")
+		if test.command != "count b" { // A count sends its headers only at the end.
+			run("", fmt.Sprintf(`,"warning":%q`, test.warning)).Expect(t, test.command+" with a late warning", 7, test.want, "writes")
+		}
+	}
+}
+
+func TestPartialDropExitsWith7WithoutARetry(t *testing.T) {
+	for name, ending := range map[string]string{
+		"this release":    `"partial":true,"error":"Keys remain."`,
+		"PreviousRelease": `"done":true,"warning":"Keys remain."`,
+	} {
+		var requests atomic.Int64
+		server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			fmt.Fprintf(w, `{"before":"2026-01-31T12:00:00Z","dropped":1,%s}`, ending)
+		}))
+
+		got := clitest.Run(t, "", "bucket", "drop", "b", "--yes", "--endpoint", server.URL)
+		got.Expect(t, name, 7, "dropped 1 key from b\n", "the drop is incomplete: Keys remain.", "--before 2026-01-31T12:00:00Z")
+		if requests.Load() != 1 {
+			t.Errorf("%s: the drop was sent %d times", name, requests.Load())
+		}
+	}
+}
