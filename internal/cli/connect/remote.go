@@ -29,9 +29,9 @@ type Remote struct {
 	files       credentialFiles
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
 	warn        func(text string)
-	sessionFile string   // the value of --session
-	ringAware   bool     // the value of --ring-aware, if the running command has that flag
-	advice      []string // the warnings for a command that connects to the default endpoint
+	sessionFile string // the value of --session
+	ringAware   bool   // the value of --ring-aware, if the running command has that flag
+	guessErr    error  // why the command must not connect to the default endpoint
 
 	mayMissWrites atomic.Bool // see CheckComplete
 }
@@ -83,7 +83,7 @@ func (r *Remote) Prepare(cmd *cobra.Command) error {
 	}
 	r.ringAware, _ = cmd.Flags().GetBool(ringAwareFlag) // The error means that the command has no such flag.
 	if !cmd.Flags().Changed("endpoint") && os.Getenv(config.EndpointVariable) == "" {
-		r.advice = endpointAdvice(os.Environ())
+		r.guessErr = checkEndpointGuesses(os.Environ())
 	}
 	return r.files.rejectForServers(cmd)
 }
@@ -101,11 +101,11 @@ func (r *Remote) WithEndpoints(endpoints []string) *Remote {
 }
 
 // ClientConfig returns the endpoints and credentials as a client configuration, or a usage error if
-// the credentials cannot be read. An endpoint without a scheme uses https if a CA or a client
-// certificate was given, and http otherwise.
+// the endpoints are in doubt or the credentials cannot be read. An endpoint without a scheme uses https
+// if a CA or a client certificate was given, and http otherwise.
 func (r *Remote) ClientConfig() (client.Config, error) {
-	for _, text := range r.advice {
-		r.warn(text)
+	if r.guessErr != nil {
+		return client.Config{}, exit.UsageError(r.guessErr)
 	}
 
 	creds, err := r.credentials()

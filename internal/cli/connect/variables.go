@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,17 +16,17 @@ var endpointGuesses = []string{
 	"ADDR", "ADDRESS", "HTTP_ADDR", "HOST", "HOSTS", "PORT", "SERVER", "SERVERS",
 }
 
-// endpointAdvice returns a warning for each variable that seems meant to replace the default endpoint.
-// It never repeats a value, because a URL may contain a password.
-func endpointAdvice(environment []string) (warnings []string) {
+// checkEndpointGuesses returns an error for each variable that seems meant to replace the default endpoint, because the
+// command would act on another cluster than the user means. It never repeats a value, because a URL may contain a password.
+func checkEndpointGuesses(environment []string) error {
+	var errs []error
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
 		if isEndpointGuess(name, value) && !isDefaultAddress(value) {
-			warnings = append(warnings, fmt.Sprintf("%s has no effect, so this command uses the default address; set %s, or pass --endpoint",
-				name, config.EndpointVariable))
+			errs = append(errs, fmt.Errorf("%s does not select a cluster; set %s, or pass --endpoint", name, config.EndpointVariable))
 		}
 	}
-	return warnings
+	return errors.Join(errs...)
 }
 
 func isEndpointGuess(name, value string) bool {

@@ -8,10 +8,11 @@ import (
 
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
 )
 
 // The test sends no request, because a real node may listen on the default address.
-func TestGuessedVariablesGetAdvice(t *testing.T) {
+func TestGuessedVariablesAreRefused(t *testing.T) {
 	for _, row := range []struct{ variables, flag, want string }{
 		{"URL=https://ann:secret@db", "", "URL"},
 		{"HOST=secret", "", "HOST"},
@@ -30,22 +31,21 @@ func TestGuessedVariablesGetAdvice(t *testing.T) {
 				t.Setenv(config.Prefix+name, value)
 			}
 
-			got := ""
 			cmd := &cobra.Command{}
-			remote := connect.NewRemote(cmd.Flags(), func(text string) { got += text })
+			remote := connect.NewRemote(cmd.Flags(), func(text string) { t.Errorf("a warning: %s", text) })
 			if err := cmd.ParseFlags(strings.Fields(row.flag)); err != nil {
 				t.Fatal(err)
 			}
-			if err := remote.Prepare(cmd); err != nil || got != "" {
-				t.Fatalf("a command that does not connect got %q, %v", got, err)
-			}
-			if _, err := remote.ClientConfig(); err != nil {
-				t.Fatal(err)
+			if err := remote.Prepare(cmd); err != nil {
+				t.Fatalf("a command that does not connect got %v", err)
 			}
 
-			name, _, _ := strings.Cut(strings.TrimPrefix(got, config.Prefix), " ")
-			if name != row.want || strings.Contains(got, "secret") {
-				t.Errorf("the advice is %q", got)
+			var message strings.Builder
+			_, err := remote.ClientConfig()
+			code := exit.Report(&message, err)
+			name, _, _ := strings.Cut(strings.TrimPrefix(message.String(), "cartwheel: "+config.Prefix), " ")
+			if name != row.want || (code == exit.Usage) != (row.want != "") || strings.Contains(message.String(), "secret") {
+				t.Errorf("the exit code is %d, and the message is %q", code, message.String())
 			}
 		})
 	}
