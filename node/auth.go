@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -13,16 +11,12 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// withAuthDefaults returns c with the defaults of Tokens and Auth. The tokens file in the
-// certificate directory is used unless it definitely does not exist, so an unreadable file stops
-// the node from starting instead of leaving it unprotected. Without a tokens file Auth stays empty,
-// so that a reload can distinguish an omitted setting from an explicit "off".
+// withAuthDefaults returns c with the defaults of Tokens and Auth. Certificates imply tokens, so a missing
+// or unreadable file stops the node from starting instead of leaving it unprotected. Without
+// certificates and tokens, Auth stays empty, so that a reload can distinguish an omitted setting from an explicit "off".
 func (c Config) withAuthDefaults() Config {
-	if c.Tokens == "" && c.Certs != "" {
-		path := filepath.Join(c.Certs, auth.FileName)
-		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-			c.Tokens = path
-		}
+	if c.Certs != "" {
+		setDefault(&c.Tokens, filepath.Join(c.Certs, auth.FileName))
 	}
 	if c.Tokens != "" {
 		setDefault(&c.Auth, auth.Require)

@@ -82,9 +82,8 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 
 func TestInvalidAuthSettingsPreventStart(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodetest.Must(t, os.Symlink("gone", filepath.Join(env.Dir, auth.FileName)))
 		for words, change := range map[string]func(*node.Config){
-			"tokens.yaml: no such file": func(c *node.Config) { c.Tokens = node.Config{Certs: env.Dir}.WithDefaults().Tokens },
+			"tokens.yaml: no such file": func(c *node.Config) { newPeerCA(env, certifiedCluster).certify(c); c.Auth = "" },
 			"--tokens FILE":             func(c *node.Config) { c.Auth = auth.Require },
 			"off, observe or require":   func(c *node.Config) { c.Auth = "on" },
 			"audit log":                 func(c *node.Config) { c.AuditLog = env.Dir },

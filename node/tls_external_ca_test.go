@@ -14,6 +14,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/server/auth"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -66,7 +67,7 @@ func TestMembershipChangesWithExternalCA(t *testing.T) {
 		issuer := issueExternalCert(t, issueExternalCert(t, nil, "root"), "intermediate")
 		useHTTPS(env, issuer.Authorities[0], "db.shop.example")
 		certify := func(c *node.Config) {
-			c.Certs, c.PeerNames = filepath.Join(env.Dir, "certs-"+c.Name), "n*.shop.example"
+			c.Certs, c.PeerNames, c.Auth = filepath.Join(env.Dir, "certs-"+c.Name), "n*.shop.example", auth.Off
 			nodetest.Must(t, issueExternalCert(t, issuer, c.Name+".shop.example").Write(c.Certs, certs.RoleNode))
 		}
 		nodes := env.StartCluster(2, certify, nodetest.TwoPartitions)
@@ -121,7 +122,9 @@ func TestRestoreIntoAnotherRingOfTheSameCertificates(t *testing.T) {
 		header, err := old.Backups().Begin("")
 		nodetest.Must(t, err)
 		env.AwaitSettled(old, env.StartJoiner("n2", 2, ca.certify))
-		rebuilt := env.StartJoiner("n1", 3, nodetest.TwoPartitions, func(c *node.Config) { c.DataDir, c.Certs, c.Join = c.DataDir+"-anew", old.Config.Certs, nil })
+		rebuilt := env.StartJoiner("n1", 3, nodetest.TwoPartitions, func(c *node.Config) {
+			c.DataDir, c.Certs, c.Auth, c.Join = c.DataDir+"-anew", old.Config.Certs, auth.Off, nil
+		})
 		env.AwaitSettled(rebuilt)
 		for _, m := range []*nodetest.Node{old, rebuilt} {
 			if r, err := m.Backups().Restore(t.Context(), header, backup.Options{}); err != nil || r.Foreign != (m == rebuilt) {

@@ -18,6 +18,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/server/auth"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -31,7 +32,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		_, err := certs.Init(dir, certs.Plan{Days: 29, Nodes: []certs.Node{{Name: "n1", Hosts: []string{"10.0.0.1"}}}})
 		nodetest.Must(t, err)
 		time.Sleep(27 * 24 * time.Hour)
-		m := env.StartCluster(1, func(c *node.Config) { c.Certs, c.TLS = filepath.Join(dir, "n1"), certs.Plain })[0]
+		m := env.StartCluster(1, func(c *node.Config) { c.Certs, c.TLS, c.Auth = filepath.Join(dir, "n1"), certs.Plain, auth.Off })[0]
 		first, err := certs.ReadBundle(m.Config.Certs, certs.RoleNode)
 		nodetest.Must(t, err)
 		env.HTTP.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: first.Pool()}
@@ -138,7 +139,7 @@ func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 		useHTTPS(env, issuer.Authorities[0], "db.shop.example")
 		nodes := env.StartCluster(2, nodetest.TwoPartitions, func(c *node.Config) {
 			c.Name = strings.ToUpper(c.Name) + ".eu"
-			c.Certs, c.PeerNames = filepath.Join(env.Dir, "certs-"+c.Name), "n*.eu.shop.example"
+			c.Certs, c.PeerNames, c.Auth = filepath.Join(env.Dir, "certs-"+c.Name), "n*.eu.shop.example", auth.Off
 			nodetest.Must(t, issueExternalCert(t, issuer, strings.ToLower(c.Name)+".shop.example").Write(c.Certs, "tls"))
 		})
 		env.AwaitSettled(nodes...)

@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/server/auth"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -45,7 +46,7 @@ func (a peerCA) issue(role certs.Role, name string, v certs.Validity) certs.Bund
 
 // certify is a configuration option that gives a node a new key and certificate.
 func (a peerCA) certify(c *node.Config) {
-	c.Certs = filepath.Join(a.env.Dir, "certs-"+c.Name)
+	c.Certs, c.Auth = filepath.Join(a.env.Dir, "certs-"+c.Name), auth.Off
 	nodetest.Must(a.env.T, a.issue(certs.RoleNode, c.Name, certs.Days(90)).Write(c.Certs, certs.RoleNode))
 }
 
@@ -163,7 +164,7 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 		nodes[0].Stop()
 		nodes[1].Stop()
 		nodes[0], nodes[1] = env.Start(nodes[0].Config), env.Start(nodes[1].Config)
-		fresh := env.StartJoiner("n3", 3, func(c *node.Config) { c.DataDir, c.Certs = c.DataDir+"-fresh", gone.Config.Certs })
+		fresh := env.StartJoiner("n3", 3, func(c *node.Config) { c.DataDir, c.Certs, c.Auth = c.DataDir+"-fresh", gone.Config.Certs, auth.Off })
 		time.Sleep(20 * time.Second)
 		if err := fresh.Ready(); err == nil || !strings.Contains(err.Error(), "key of a removed node") {
 			t.Fatalf("with a new directory and the old certificate: %v", err)
@@ -179,7 +180,9 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 		}
 
 		fresh.Stop() // The node loses its disk, but keeps its key.
-		replacement := env.StartJoiner("n3", 3, func(c *node.Config) { c.DataDir, c.Certs, c.Replace = c.DataDir+"-heir", gone.Config.Certs, "n3" })
+		replacement := env.StartJoiner("n3", 3, func(c *node.Config) {
+			c.DataDir, c.Certs, c.Auth, c.Replace = c.DataDir+"-heir", gone.Config.Certs, auth.Off, "n3"
+		})
 		env.AwaitSettled(nodes[0], nodes[1], replacement)
 		nodetest.Must(t, nodes[0].Reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{replacement.Self().UUID}}))
 		env.AwaitSettled(nodes[:2]...)

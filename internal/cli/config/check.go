@@ -8,9 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"cartwheel/internal/base/certs"
-	"cartwheel/node"
 )
 
 // Check validates data, the content of the configuration file at path. The error has one line for
@@ -26,25 +23,15 @@ func Check(path string, data []byte) (missing, ignored []string, err error) {
 			_ = f.Set(name, "any") // a string flag accepts any value
 		}
 	}
-	cfg, err := nodeConfig(flagValues{f}, io.Discard)
+	_, err = nodeConfig(flagValues{f}, io.Discard)
 	if err != nil && !f.Changed("insecure") {
 		_ = f.Set("insecure", "true")
 		_, insecureErr := nodeConfig(flagValues{f}, io.Discard)
 		if insecureErr == nil || insecureErr.Error() != err.Error() {
-			missing, err = append(missing, missingSecurityFlag(cfg)), insecureErr
+			missing, err = append(missing, "--insecure"), insecureErr
 		}
 	}
 	return missing, ignored, errors.Join(mistakes, typeErrs, from.annotate(err))
-}
-
-// missingSecurityFlag returns the flag that a node needs before it may listen on a non-loopback
-// address. That is --tokens, with an explanation, if the configuration is otherwise secure, and
-// --insecure if it is not.
-func missingSecurityFlag(given node.Config) string {
-	if given.Certs != "" && given.Auth == "" && (given.TLS == "" || given.TLS == certs.Require) {
-		return "--tokens (there is no tokens.yaml in " + given.Certs + ")"
-	}
-	return "--insecure"
 }
 
 // exampleValues holds the values that [Example] shows for settings without a default.

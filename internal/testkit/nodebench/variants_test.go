@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/certs"
+	"cartwheel/internal/server/auth"
 	"cartwheel/node"
 )
 
@@ -20,7 +21,7 @@ func BenchmarkHTTPS(b *testing.B) {
 		b.Fatal(err)
 	}
 	_, plain := startBenchCluster(b)
-	_, peers := startBenchCluster(b, func(c *node.Config) { c.Certs, c.TLS = filepath.Join(dir, c.Name), certs.Prefer })
+	_, peers := startBenchCluster(b, func(c *node.Config) { c.Certs, c.TLS, c.Auth = filepath.Join(dir, c.Name), certs.Prefer, auth.Off })
 	compareVariants(b, variant{"plain", target{Addrs: plain}}, variant{"tls-peers", target{Addrs: peers}},
 		variant{"tls-all", target{Addrs: peers, TLS: true}})
 }

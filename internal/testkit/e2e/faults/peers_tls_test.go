@@ -65,7 +65,7 @@ func startTLSCluster(t *testing.T) (nodes []*e2e.Node, client *http.Client) {
 	dir, plan := t.TempDir(), certs.Plan{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		plan.Nodes = append(plan.Nodes, certs.Node{Name: name, Hosts: []string{"127.0.0.1"}})
-		nodes = append(nodes, lab.NewNode(t, name, t.TempDir(), "--expect", "3", "--certs", filepath.Join(dir, name)))
+		nodes = append(nodes, lab.NewNode(t, name, t.TempDir(), "--expect", "3", "--auth", "off", "--certs", filepath.Join(dir, name)))
 	}
 	if _, err := certs.Init(dir, plan); err != nil {
 		t.Fatal(err)
