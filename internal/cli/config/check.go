@@ -8,12 +8,23 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"cartwheel/node"
 )
 
-// Check validates data, the content of the configuration file at path. The error has one line for
-// each problem. missing lists the flags that a node would need in addition to the file, and ignored
-// lists the file's settings that have no effect.
+// Check validates data, the content of the configuration file at path, and the certificates and tokens that it names.
+// The error has one line for each problem. missing lists the flags that a node would need in addition to the file,
+// and ignored lists the file's settings that have no effect.
 func Check(path string, data []byte) (missing, ignored []string, err error) {
+	cfg, missing, ignored, err := checkSettings(path, data)
+	if err != nil {
+		return missing, ignored, err
+	}
+	return missing, ignored, checkCredentials(cfg.WithDefaults(), !slices.Contains(missing, "--name"))
+}
+
+// checkSettings is Check without the other files. It also returns the configuration.
+func checkSettings(path string, data []byte) (cfg node.Config, missing, ignored []string, err error) {
 	f, from := newFlags(), origins{}
 	given, ignored, mistakes := parseFile(path, data)
 	typeErrs := given.applyTo(f, from)
@@ -23,7 +34,7 @@ func Check(path string, data []byte) (missing, ignored []string, err error) {
 			_ = f.Set(name, "any") // a string flag accepts any value
 		}
 	}
-	_, err = nodeConfig(flagValues{f}, io.Discard)
+	cfg, err = nodeConfig(flagValues{f}, io.Discard)
 	if err != nil && !f.Changed("insecure") {
 		_ = f.Set("insecure", "true")
 		_, insecureErr := nodeConfig(flagValues{f}, io.Discard)
@@ -31,7 +42,7 @@ func Check(path string, data []byte) (missing, ignored []string, err error) {
 			missing, err = append(missing, "--insecure"), insecureErr
 		}
 	}
-	return missing, ignored, errors.Join(mistakes, typeErrs, from.annotate(err))
+	return cfg, missing, ignored, errors.Join(mistakes, typeErrs, from.annotate(err))
 }
 
 // exampleValues holds the values that [Example] shows for settings without a default.

@@ -184,7 +184,7 @@ func TestConfigExample(t *testing.T) {
 	example := Example()
 	inForce := regexp.MustCompile(`(?m)^#([a-z-]+: )`).ReplaceAllString(example, "$1")
 	for _, text := range []string{example, inForce} {
-		if missing, idle, err := Check("f", []byte(text)); len(missing)+len(idle) > 0 || err != nil {
+		if _, missing, idle, err := checkSettings("f", []byte(text)); len(missing)+len(idle) > 0 || err != nil {
 			t.Errorf("missing %q, without effect %q, %v", missing, idle, err)
 		}
 	}
@@ -256,7 +256,7 @@ func FuzzCheck(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _, err := Check("f", data)
+		_, _, _, err := checkSettings("f", data)
 		if err != nil && !strings.HasPrefix(err.Error(), "configuration file f") {
 			t.Errorf("%q: %v", data, err)
 		}

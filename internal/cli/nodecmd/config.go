@@ -32,8 +32,8 @@ func newConfigCheckCmd() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Validate a configuration file",
 		Long: `Validate a configuration file without starting a node, and report each error with its line number.
-The command ignores flags and environment variables, and does not check whether host names resolve
-or ports are free.
+The command also loads the certificates and tokens that the file names. It ignores flags and
+environment variables, and does not check whether host names resolve or ports are free.
 
 The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot be read.`,
 		Example: `  cartwheel config check /etc/cartwheel.yaml && systemctl restart cartwheel`,

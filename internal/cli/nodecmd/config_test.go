@@ -55,3 +55,29 @@ func TestConfigCheckAccepts(t *testing.T) {
 		t.Errorf("example: %+v", got)
 	}
 }
+
+func TestConfigCheckLoadsCertificatesAndTokens(t *testing.T) {
+	t.Chdir(t.TempDir())
+	clitest.Run(t, "", "certs", "init", "a=127.0.0.1")
+	check := func(settings string, code int, words ...string) {
+		t.Helper()
+		got := clitest.Run(t, "", "config", "check", configFile(t, "data: d\ncerts: a\n"+settings))
+		got.Stdout = ""
+		got.Expect(t, settings, code, "", words...)
+	}
+
+	check("name: a", exit.OK)
+	check("", exit.OK)
+	check("name: b", exit.Failed, "issued for node a")
+
+	if err := os.WriteFile("a/tokens.yaml", []byte("- name: shop\n  role: wirte\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	check("name: a", exit.Failed, "a/tokens.yaml: line 2")
+	check("name: a\nauth: off", exit.OK)
+
+	if err := os.Remove("a/node.key"); err != nil {
+		t.Fatal(err)
+	}
+	check("auth: off", exit.Failed, "node.key")
+}
