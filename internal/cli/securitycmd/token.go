@@ -80,7 +80,7 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 				return err
 			}
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
-				return fmt.Errorf("the token was added but could not be printed: %w; remove the token %s and add it again", err, token.Name)
+				return fmt.Errorf("the token was added but could not be printed: %w; remove the token %s and add one with another name", err, token.Name)
 			}
 			output.Warn(cmd.ErrOrStderr(), "save the token %s now, because it cannot be shown again; copy %s to every node", token.Name, file.path())
 			return nil

@@ -33,12 +33,15 @@ func List(path string) ([]Token, error) {
 	return f.tokens, nil
 }
 
-// Add adds a token to a file, and creates the file if necessary. It fails if the file already has a
-// token with that name.
+// Add adds a token to a file, and creates the file if necessary. It fails if the file has a token with
+// that name, or has had one.
 func Add(path string, t Token) error {
 	return wrapFileError(path, editTokensFile(path, func(f *tokensFile) error {
 		if f.indexOf(t.Name) >= 0 {
-			return fmt.Errorf("a token named %s already exists; choose another name, or remove the existing token first", t.Name)
+			return fmt.Errorf("a token named %s already exists; choose another name", t.Name)
+		}
+		if slices.Contains(f.removed, t.Name) {
+			return fmt.Errorf("a token named %s has been removed, and its client certificates would work again; choose another name", t.Name)
 		}
 		var entry yaml.Node
 		f.listNode().Style, f.listNode().Content = 0, append(f.listNode().Content, &entry)
@@ -64,6 +67,7 @@ func Remove(path, name string) error {
 			return fmt.Errorf("there is no token named %q", Redact(name))
 		}
 		f.listNode().Content = slices.Delete(f.listNode().Content, i, i+1)
+		f.removed = append(f.removed, name)
 		return nil
 	}))
 }
@@ -133,6 +137,7 @@ func editTokensFile(path string, change func(*tokensFile) error) error {
 	if err != nil {
 		return err
 	}
+	data = withRemovedNames(data, f.removed)
 	if len(data) > maxFileBytes {
 		return fmt.Errorf("the change would make the file larger than %d MiB; remove unused tokens first", maxFileBytes>>20)
 	}

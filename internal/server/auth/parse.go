@@ -17,6 +17,7 @@ import (
 type tokensFile struct {
 	document yaml.Node
 	tokens   []Token
+	removed  []string // the names of removed tokens
 }
 
 // listNode returns the YAML node that holds the list of tokens.
@@ -33,7 +34,7 @@ func parseTokensFile(data []byte) (*tokensFile, error) {
 	if err := cmp.Or(checkSeparators(data), CheckDirectives(data)); err != nil {
 		return nil, err
 	}
-	var f tokensFile
+	f := tokensFile{removed: removedNames(data)}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	if err := decoder.Decode(&f.document); errors.Is(err, io.EOF) {
 		return nil, errEmpty

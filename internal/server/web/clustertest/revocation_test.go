@@ -45,10 +45,11 @@ func TestStreamsReportARemovedToken(t *testing.T) {
 		cfg.Tokens = filepath.Join(env.Dir, auth.FileName)
 		admin := addToken(t, cfg.Tokens, "admin")
 
-		for _, stream := range streams {
+		for i, stream := range streams {
+			name := fmt.Sprint("app-", i)
 			request, err := http.NewRequest(stream.method, "http://"+m.Self().HTTP+stream.path, strings.NewReader(stream.body))
 			nodetest.Must(t, err)
-			request.Header.Set("Authorization", addToken(t, cfg.Tokens, "app"))
+			request.Header.Set("Authorization", addToken(t, cfg.Tokens, name))
 			request.Header.Set("X-Forwarded-Proto", "https")
 			nodetest.Must(t, m.Reload(cfg))
 
@@ -58,7 +59,7 @@ func TestStreamsReportARemovedToken(t *testing.T) {
 				t.Error("the running drop has no audit entry")
 			}
 
-			nodetest.Must(t, auth.Remove(cfg.Tokens, "app"))
+			nodetest.Must(t, auth.Remove(cfg.Tokens, name))
 			nodetest.Must(t, m.Reload(cfg))
 			hang := time.AfterFunc(10*time.Second, func() { response.Body.Close() })
 			body, err := io.ReadAll(response.Body)
