@@ -3,6 +3,7 @@ package securitycmd
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -76,6 +77,9 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 			if err != nil {
 				return exit.UsageError(err)
 			}
+			if err := makePrivate(cmd.OutOrStdout()); err != nil {
+				return fmt.Errorf("no token was added, because other users could read the output file: %w; create the file under \"umask 077\"", err)
+			}
 			if err := auth.Add(file.path(), token); err != nil {
 				return err
 			}
@@ -90,6 +94,25 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 	cmd.Flags().StringSliceVar(&buckets, "buckets", nil,
 		"comma-separated `patterns` of allowed buckets, as BUCKET or TYPE/BUCKET; either part can end in * (default: all)")
 	return cmd
+}
+
+// makePrivate takes all permissions from the group and from other users, if out is a regular file.
+func makePrivate(out io.Writer) error {
+	file, isFile := output.Unescaped(out).(*os.File)
+	if !isFile {
+		return nil
+	}
+
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+
+	const ofOthers = 0o077
+	if !info.Mode().IsRegular() || info.Mode()&ofOthers == 0 {
+		return nil
+	}
+	return file.Chmod(info.Mode() &^ ofOthers)
 }
 
 // newTokenRemoveCmd returns "token remove", which deletes a token from the tokens file.

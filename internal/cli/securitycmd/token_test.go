@@ -1,10 +1,12 @@
 package securitycmd_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"cartwheel/internal/cli"
 	"cartwheel/internal/testkit/clitest"
 )
 
@@ -24,4 +26,26 @@ func TestTokenCommands(t *testing.T) {
 	token("list").Expect(t, "list", 0, "NAME  ROLE   BUCKETS\nshop  write  default/carts, t/*\n")
 	token("remove shop").Expect(t, "remove", 0, "", "every node")
 	token("list").Expect(t, "none", 0, "NAME  ROLE  BUCKETS\n")
+}
+
+func TestTokenAddMakesItsOutputFilePrivate(t *testing.T) {
+	t.Chdir(t.TempDir())
+	out, err := os.Create("shop.token")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	if err := out.Chmod(0o664); err != nil {
+		t.Fatal(err)
+	}
+
+	args := strings.Fields("token add shop --role write --tokens tokens.yaml")
+	code := cli.Run(t.Context(), "test", args, strings.NewReader(""), out, t.Output())
+	info, err := out.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code != 0 || info.Size() == 0 || info.Mode() != 0o600 {
+		t.Errorf("the exit code is %d, and the file has %d bytes and the mode %v", code, info.Size(), info.Mode())
+	}
 }
