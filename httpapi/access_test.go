@@ -121,6 +121,7 @@ func TestProfilesWithoutRequiredTokensAreLocal(t *testing.T) {
 		WantResponse(t, Do(g, "GET", "/debug/pprof/cmdline", ""), 404, "-")
 		WantResponse(t, Do(g, "GET", "/debug/pprof/profile?seconds=301", ""), 400, "-")
 		WantResponse(t, Do(g, "GET", "/debug/pprof/heap", "", "X-Forwarded-For", "192.0.2.1"), 403, "-")
+		WantResponse(t, Do(g, "GET", "/debug/pprof/heap", "", "X-Forwarded-Host", "carts.example"), 403, "-")
 		WantResponse(t, Do(g, "GET", "/debug/pprof", "", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "image"), 403, "-")
 		g.RemoteAddr = "192.0.2.1:9"
 		WantResponse(t, Do(g, "GET", "/debug/pprof/heap", ""), 403, "-")

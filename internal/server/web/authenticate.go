@@ -154,7 +154,7 @@ func isSecureChannel(r *http.Request) bool {
 // isDirectLocal reports whether a request comes from this machine and shows no sign of a proxy.
 // HTTP/1.0 counts as such a sign, because nginx uses it by default.
 func isDirectLocal(r *http.Request) bool {
-	for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-Ip"} {
+	for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip"} {
 		if len(r.Header[name]) > 0 {
 			return false
 		}
