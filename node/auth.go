@@ -56,6 +56,11 @@ func (n *Node) openAuth() (err error) {
 	return err
 }
 
+func (n *Node) requiresTokens() bool {
+	policy := n.authGate.Policy()
+	return policy != nil && policy.Mode == auth.Require
+}
+
 // authReport returns the authentication part of the health report. It returns nil if authentication
 // is off and there is no error to report.
 func (n *Node) authReport() *health.Auth {

@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,9 +43,11 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		nodetest.Must(t, auth.Add(file(b), token))
 		set(auth.Observe)
 		b.Put("k", "v")
+		wantForeignHostStatus(t, b, http.StatusMisdirectedRequest)
 		wantStatusText(`"address":"10.0.9.9","why":"no token","requests":1`)
 
 		set("")
+		wantForeignHostStatus(t, b, 0)
 		b.Want(401, "GET", "/stats", "")
 		b.Want(204, "PUT", "/riak/hushed/hushed", "v", shop...)
 		b.Want(204, "DELETE", "/riak/hushed/hushed", "", shop...)
@@ -78,6 +82,17 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		set(auth.Off)
 		b.Get("k", "v")
 	})
+}
+
+// wantForeignHostStatus checks the guard's status for a browser that uses a host name that the node does not know.
+func wantForeignHostStatus(t *testing.T, m *nodetest.Node, want int) {
+	t.Helper()
+	request := httptest.NewRequest("GET", "http://rebind.example/ping", nil)
+	request.Header.Set("Accept-Language", "de")
+	guard := m.BrowserGuard()
+	if got, _ := guard.Check(request); got != want {
+		t.Errorf("the guard returned %d, want %d", got, want)
+	}
 }
 
 func TestInvalidAuthSettingsPreventStart(t *testing.T) {

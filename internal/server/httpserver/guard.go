@@ -19,7 +19,8 @@ import (
 //   - DNS rebinding: the attacker points their own domain at the node's address, so the browser
 //     treats the page and the node as the same origin. Only the Host header reveals the attack. The
 //     guard checks that header if the node listens on a loopback address. Other nodes cannot know
-//     all the names under which they are reached.
+//     all the names under which programs reach them, so they check only browsers, and only while
+//     no token protects the data.
 type Guard struct {
 	Loopback bool     // whether the node listens on a loopback address
 	Names    []string // the node's host names; localhost and IP addresses are always accepted
@@ -29,13 +30,15 @@ type Guard struct {
 
 	// Certified reports whether the node's current certificate is valid for a host. It may be nil.
 	Certified func(host string) bool
+	// RequiresTokens reports whether the node currently requires tokens. Nil means that it does not.
+	RequiresTokens func() bool
 }
 
 // Check returns the HTTP status and the reason with which a request must be rejected: 421 for a
-// host name that a loopback node does not accept, or 403 for a cross-origin write. The status is 0
+// host name that the node does not accept, or 403 for a cross-origin write. The status is 0
 // if the request is allowed.
 func (g *Guard) Check(r *http.Request) (status int, reason string) {
-	if g.Loopback && !g.acceptsHost(r) {
+	if g.checksHost(r) && !g.acceptsHost(r) {
 		host := hostName(r.Host)
 		return http.StatusMisdirectedRequest, fmt.Sprintf("the host name %.100q is not allowed, as a protection against DNS rebinding; "+
 			"use 127.0.0.1 or localhost, or %s\n", host, allowHostAdvice(host))
@@ -74,7 +77,29 @@ func allowHostAdvice(host string) string {
 	return fmt.Sprintf("start the node with --allow-host %.100s (or set CARTWHEEL_ALLOW_HOST)", host)
 }
 
-// acceptsHost reports whether a node on a loopback address accepts the request's Host header.
+// checksHost reports whether the request's Host header must be one that the node knows.
+func (g *Guard) checksHost(r *http.Request) bool {
+	if g.Loopback {
+		return true
+	}
+	if !mayComeFromBrowser(r) {
+		return false
+	}
+	return g.RequiresTokens == nil || !g.RequiresTokens()
+}
+
+// mayComeFromBrowser reports whether the request has Accept-Language, which a page cannot omit. The fetch of Node.js sends that
+// header too, but also sends Sec-Fetch-Mode without Sec-Fetch-Site, which neither a browser nor a page can do.
+func mayComeFromBrowser(r *http.Request) bool {
+	if len(r.Header["Accept-Language"]) == 0 {
+		return false
+	}
+
+	isFromNodeJS := len(r.Header["Sec-Fetch-Mode"]) > 0 && len(r.Header["Sec-Fetch-Site"]) == 0
+	return !isFromNodeJS
+}
+
+// acceptsHost reports whether the node accepts the request's Host header.
 //
 // Proxy headers such as X-Forwarded-Host prove nothing, because a same-origin page can set them.
 // However, a page cannot use HTTP/1.0, as nginx does for its upstream servers, and cannot omit

@@ -11,6 +11,7 @@ import (
 func TestGuard(t *testing.T) {
 	loopback := Guard{Loopback: true, Names: []string{"127.0.0.1", "db.shop.example"}, Allowed: []string{"Carts.example", "[::1]"}}
 	open := Guard{Names: []string{"0.0.0.0", "10.0.0.1"}, Allowed: []string{"carts.example"}}
+	withTokens := Guard{RequiresTokens: func() bool { return true }}
 	type headers = []string
 	for _, test := range []struct {
 		name         string
@@ -48,7 +49,13 @@ func TestGuard(t *testing.T) {
 		{"the same by another name", loopback, "GET", "host.docker.internal:8098", headers{"Accept-Language", "de"}, 421, ""},
 
 		{"node in a network, by a name that it does not know", open, "GET", "cw1.shop.example:8098", nil, 0, ""},
-		{"the same from its own page", open, "PUT", "cw1.shop.example:8098", headers{"Origin", "http://cw1.shop.example:8098"}, 0, ""},
+		{"browser with a rebound name", open, "GET", "rebind.example:8098", headers{"Accept-Language", "*"}, 421, "--allow-host rebind.example "},
+		{"the same over HTTPS", open, "GET", "rebind.example", headers{"Accept-Language", "de", "Sec-Fetch-Mode", "cors", "Sec-Fetch-Site", "same-origin"}, 421, ""},
+		{"browser with an allowed name", open, "GET", "carts.example", headers{"Accept-Language", "de"}, 0, ""},
+		{"browser at a published port", open, "GET", "127.0.0.1:8098", headers{"Accept-Language", "de"}, 0, ""},
+		{"browser at a node with tokens", withTokens, "GET", "cw1.shop.example", headers{"Accept-Language", "de"}, 0, ""},
+		{"fetch of Node.js", open, "GET", "cw1.shop.example", headers{"Accept-Language", "*", "Sec-Fetch-Mode", "cors"}, 0, ""},
+		{"an unknown name from its own page", open, "PUT", "cw1.shop.example:8098", headers{"Origin", "http://cw1.shop.example:8098"}, 0, ""},
 
 		// the browser hides the response from the page
 		{"foreign page reads", loopback, "GET", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 0, ""},
