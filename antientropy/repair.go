@@ -206,7 +206,7 @@ func (s *session) checkPeerKey(c *comparison, name string) error {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if s.placement.view.Ring.Partition(name) != c.partition || !c.leaves.has(leafOfName(name)) {
-		return fmt.Errorf("%w: key %.64q does not belong to partition %d", errMalformed, name, c.partition)
+		return fmt.Errorf("%w: a key of %.64q does not belong to partition %d", errMalformed, ring.BucketOf(name), c.partition)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/ring"
 )
 
 // responder handles one request of a peer's session. It refuses a request that names a tree which
@@ -246,7 +247,7 @@ func (rs *responder) serveFetch(r *reader) ([]byte, error) {
 		// A key of another partition would be looked up in the wrong place, and reported as
 		// missing.
 		if rs.placement.view.Ring.Partition(name) != id.partition {
-			return nil, newRefusal("key %.64q does not belong to partition %d", name, id.partition)
+			return nil, newRefusal("a key of %.64q does not belong to partition %d", ring.BucketOf(name), id.partition)
 		}
 		// The object may have been removed or become unreadable since the peer saw its digest. The
 		// peer then does not count the tree as repaired.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -166,7 +167,7 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 		}
 	}
 	p.h.cfg.Logger.Error("a hint is unreadable; anti-entropy will deliver its write instead", "owner", p.o.uuid,
-		"partition", hint.Partition, "key", hint.Name, "err", hint.Err, "dropped", expendable)
+		"partition", hint.Partition, "bucket", ring.BucketOf(hint.Name), "err", hint.Err, "dropped", expendable)
 	if !expendable {
 		p.countUndeliverable()
 		p.mu.Lock()

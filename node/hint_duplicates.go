@@ -53,7 +53,7 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 	}
 
 	n.repair.hintFailures.forget(key)
-	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
+	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "bucket", ring.BucketOf(hint.Name), "err", err)
 	return prepared, nil
 }
 

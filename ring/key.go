@@ -43,16 +43,26 @@ func (k Key) Name() string {
 func ParseName(name string) (Key, error) {
 	typ, rest, err := cutPrefixed(name)
 	if err != nil {
-		return Key{}, fmt.Errorf("ring: parse type of name %.64q: %w", name, err)
+		return Key{}, fmt.Errorf("ring: parse the bucket type of a name: %w", err)
 	}
 	if typ == "" {
-		return Key{}, fmt.Errorf("ring: parse name %.64q: the bucket type is empty", name)
+		return Key{}, errors.New("ring: parse a name: the bucket type is empty")
 	}
 	bucket, key, err := cutPrefixed(rest)
 	if err != nil {
-		return Key{}, fmt.Errorf("ring: parse bucket of name %.64q: %w", name, err)
+		return Key{}, fmt.Errorf("ring: parse the bucket of a name: %w", err)
 	}
 	return Key{Type: typ, Bucket: bucket, Key: key}, nil
+}
+
+// BucketOf returns "TYPE/BUCKET" for a result of [Key.Name], or "unknown" for any other text. Logs and status
+// reports show it instead of the name, because a key can be a secret.
+func BucketOf(name string) string {
+	k, err := ParseName(name)
+	if err != nil {
+		return "unknown"
+	}
+	return k.Type + "/" + k.Bucket
 }
 
 // cutPrefixed splits s into a first part, which is prefixed with its length as a uvarint, and the

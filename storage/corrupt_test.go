@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
+	"cartwheel/ring"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
@@ -166,5 +168,21 @@ func TestCorruptChunks(t *testing.T) {
 	overwrite(t, s, first, good)
 	if got := values(mustGet(t, s, key("k"))); got != value {
 		t.Errorf("the valid record reads %d bytes", len(got))
+	}
+}
+
+func TestLogNamesOnlyTheBucketOfACorruptRecord(t *testing.T) {
+	var logs bytes.Buffer
+	cfg := smallConfig(t.TempDir())
+	cfg.Logger = slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelError}))
+	s := mustOpen(t, cfg)
+
+	k := key(ring.Key{Bucket: "sessions", Key: "secret"}.Name())
+	mustPut(t, s, k, blindWrite("v"))
+	flipBit(t, s, codec.RecordKey(k))
+	mustPut(t, s, k, blindWrite("new"))
+
+	if text := logs.String(); !strings.Contains(text, "bucket=default/sessions") || strings.Contains(text, "secret") {
+		t.Errorf("the log is %q", text)
 	}
 }

@@ -180,8 +180,7 @@ func (s *Store) countHints() {
 		k, _, ok := codec.RecordKeyspace.ParseKey(key)
 		if !ok {
 			s.stats.corrupt.Add(1)
-			s.log.Error("the key of a hint is corrupt; ignoring the hint",
-				"key", fmt.Sprintf("%q", key))
+			s.log.Error("the key of a hint is corrupt; ignoring the hint")
 			return true
 		}
 		charge := inlineRecordSpace(k, len(value))

@@ -180,7 +180,7 @@ func (n *Names) advance(step func()) bool {
 	}
 	key := n.it.Item().Key()
 	if name := len(key) - n.prefixLen; name < 1 || name > codec.MaxNameBytes {
-		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
+		return n.fail("", fmt.Errorf("%w: invalid key", ErrCorrupt))
 	}
 	n.key = key
 	return true

@@ -196,7 +196,7 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	// it.
 	parsed, _, ok := codec.RecordKeyspace.ParseKey(key)
 	if !ok {
-		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
+		return k, storedRecord{err: fmt.Errorf("%w: invalid key", ErrCorrupt)}, true
 	}
 	if c.scan.NeedsValues != nil {
 		if outline, ok := c.s.readOutline(c.it.Item()); ok && !c.scan.NeedsValues(parsed.Name, outline.Object) {

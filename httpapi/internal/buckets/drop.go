@@ -128,7 +128,8 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	err := d.runWithProgress(r.Context(), c)
 	err = c.RevocationOr(err)
 	last := d.lastLine(err, c.V1)
-	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "partial", last.Partial, "err", err)
+	// Only the client gets the error, because it can name a key.
+	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "done", last.Done)
 	_ = last.send(c) // An error means that the client has disconnected.
 	return nil
 }

@@ -67,7 +67,7 @@ func (op *Op) ViewOfStored(object vclock.Object) (View, error) {
 	v := View{Key: op.Key}
 	state, err := register.ValueOf(object)
 	if err != nil {
-		return v, fmt.Errorf("the key %.64q cannot be read: %w", op.Key.Key, err)
+		return v, fmt.Errorf("a key of the bucket %.64q cannot be read: %w", op.Key.Bucket, err)
 	}
 	if state.Value == nil || state.Value.HasExpired(time.Now()) {
 		state.Value = nil

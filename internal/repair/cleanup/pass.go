@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/ring"
 )
 
 const (
@@ -255,7 +256,7 @@ func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, d *deli
 			digest = r.Object.Digest()
 		} else {
 			p.cleaner.cfg.Logger.Error("discarding a misplaced record because it is unreadable",
-				"partition", partition, "key", r.Name, "err", r.Err)
+				"partition", partition, "bucket", ring.BucketOf(r.Name), "err", r.Err)
 		}
 		p.cleaner.cfg.Store.Drop(partition, r.Name, digest,
 			func(dropped bool, err error) { results <- result{dropped, err} })

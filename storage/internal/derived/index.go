@@ -192,7 +192,7 @@ func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte,
 		keyPrefix := IndexEntry{id, prefix}.databaseKey()
 		err := txn.Iterate(keyPrefix, []byte(from), func(key, value []byte) bool {
 			if form, _, err := codec.Unseal(key, value); err != nil || form != codec.FormIndexEntry {
-				d.reportCorruptDerived(append([]byte(nil), key...), fmt.Errorf("%w: the index entry %.80q is invalid", codec.ErrCorrupt, key))
+				d.reportCorruptDerived(append([]byte(nil), key...), fmt.Errorf("%w: an index entry is invalid", codec.ErrCorrupt))
 				return false
 			}
 			return visit(key[len(keyPrefix):], txn)
