@@ -143,6 +143,11 @@ var jsonFormats = []formattest.Case{
 			}`,
 	},
 	{
+		Name:  "throttle.json",
+		Value: versionedThrottle{Throttle: Throttle{Paused: true, Rate: 1, MinBytes: 2}, Version: 3, By: "by"},
+		JSON:  `{"Paused": true, "Rate": 1, "MinBytes": 2, "Turn": 3, "By": "by"}`,
+	},
+	{
 		Name: "ballot.json",
 		Value: acceptorState{
 			Parent: "parent",
