@@ -10,6 +10,9 @@ import (
 	"strings"
 )
 
+// mountEscapes decodes the four characters that the kernel escapes in the paths of mountinfo.
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
 // Dirs returns the directory of the process's cgroup for a controller such as "memory", followed by
 // the directories of its visible parents.
 func Dirs(root fs.FS, controller string) (dirs []string) {
@@ -20,14 +23,15 @@ func Dirs(root fs.FS, controller string) (dirs []string) {
 		if len(f) < 10 || f[len(f)-3] != fsType || fsType == "cgroup" && !hasController(f[len(f)-1], controller) {
 			continue
 		}
-		below, visible := strings.CutPrefix(cgroup+"/", strings.TrimSuffix(f[3], "/")+"/")
+		mountRoot, mountPoint := mountEscapes.Replace(f[3]), mountEscapes.Replace(f[4])
+		below, visible := strings.CutPrefix(cgroup+"/", strings.TrimSuffix(mountRoot, "/")+"/")
 		if !visible {
 			continue
 		}
 		for below = path.Clean("/" + below); below != "/"; below = path.Dir(below) {
-			dirs = append(dirs, f[4]+below)
+			dirs = append(dirs, mountPoint+below)
 		}
-		dirs = append(dirs, f[4])
+		dirs = append(dirs, mountPoint)
 	}
 	return dirs
 }
