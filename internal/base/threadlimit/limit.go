@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -54,8 +55,7 @@ func readTightest(root fs.FS, userLimit uint64) (tightest Limit, isLimited bool)
 		}
 	}
 
-	// Root gets no exception, because the kernel makes none for the root of a user namespace.
-	if userLimit <= math.MaxInt32 {
+	if userLimit <= math.MaxInt32 && !isRootOfHost(root, self) {
 		used := countThreads(root, self.user)
 		limits = append(limits, Limit{Source: "RLIMIT_NPROC", Max: int(userLimit), UsedByOthers: max(0, used-self.threads)})
 	}
@@ -64,6 +64,14 @@ func readTightest(root fs.FS, userLimit uint64) (tightest Limit, isLimited bool)
 		return Limit{}, false
 	}
 	return slices.MinFunc(limits, func(a, b Limit) int { return cmp.Compare(a.Available(), b.Available()) }), true
+}
+
+// isRootOfHost reports whether the process runs as root in the initial user namespace, which maps every user id to itself.
+// The kernel exempts that user from RLIMIT_NPROC, but not the root of another namespace.
+func isRootOfHost(root fs.FS, self process) bool {
+	isRoot := self.threads > 0 && self.user == 0
+	idMap := strings.Fields(cgroup.ReadOrEmpty(root, "/proc/self/uid_map"))
+	return isRoot && slices.Equal(idMap, []string{"0", "0", "4294967295"})
 }
 
 func readNumber(root fs.FS, file string) int {

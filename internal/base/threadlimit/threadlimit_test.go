@@ -49,6 +49,22 @@ func TestReadTightest(t *testing.T) {
 	}
 }
 
+func TestUserLimitSparesOnlyTheRootOfTheHost(t *testing.T) {
+	const ofHost, ofContainer = "         0          0 4294967295\n", "0 1000 1\n1 100000 65536\n"
+	for _, test := range []struct {
+		user, idMap string
+		isLimited   bool
+	}{{"0", ofHost, false}, {"0", ofContainer, true}, {"0", "", true}, {"1000", ofHost, true}} {
+		root := fstest.MapFS{
+			"proc/self/status":  {Data: []byte("Name:\tx\nUid:\t" + test.user + "\nThreads:\t5\n")},
+			"proc/self/uid_map": {Data: []byte(test.idMap)},
+		}
+		if _, isLimited := readTightest(root, 60); isLimited != test.isLimited {
+			t.Errorf("%+v: got %v", test, isLimited)
+		}
+	}
+}
+
 func TestUserLimitAppliesWithoutProc(t *testing.T) {
 	if got, _ := readTightest(fstest.MapFS{}, 128); got.Available() != 128 {
 		t.Errorf("got %+v", got)
