@@ -130,11 +130,13 @@ func (s *Set) Levels() []int {
 }
 
 // InUse returns the distinct Properties of all buckets and types, and the defaults, in no
-// particular order.
+// particular order. It omits the buckets of benchmarks; see [ThrowawayPrefix].
 func (s *Set) InUse() []Properties {
 	distinct := map[Properties]bool{s.defaults: true}
-	for _, e := range s.entries {
-		distinct[e.parsed] = true
+	for k, e := range s.entries {
+		if !isThrowaway(k.bucket) {
+			distinct[e.parsed] = true
+		}
 	}
 	for name, t := range s.listed {
 		if t.Open {
@@ -152,7 +154,9 @@ func (s *Set) InUse() []Properties {
 func (s *Set) InType(typ string) []Properties {
 	distinct := map[Properties]bool{s.Bucket(typ, ""): true}
 	for _, bucket := range s.BucketsOf(typ) {
-		distinct[s.Bucket(typ, bucket)] = true
+		if !isThrowaway(bucket) {
+			distinct[s.Bucket(typ, bucket)] = true
+		}
 	}
 	return slices.Collect(maps.Keys(distinct))
 }
