@@ -1,6 +1,7 @@
 package benchcmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -119,7 +120,7 @@ func commandLine(cmd *cobra.Command, seed uint64) string {
 //
 // Unless --keep or --local is set, it then uses remote to drop the test buckets, even after a
 // failure. remote may be nil with --local.
-func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error {
+func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) (err error) {
 	run, err := bench.New(o.cfg)
 	if err != nil {
 		return exit.Usagef("%v", errmsg.Plain(err))
@@ -132,7 +133,8 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 	result, err := run.Do(cmd.Context())
 	stop()
 	if !o.keep && !o.cfg.Local {
-		defer dropTestBuckets(cmd, remote, run.Buckets()) // deferred so that the results are printed first
+		// The drop is deferred so that the results are printed first.
+		defer func() { err = cmp.Or(err, dropTestBuckets(cmd, remote, run.Buckets())) }()
 	}
 	if result == nil {
 		if errors.Is(err, client.ErrNotNode) && cmd.Flags().Changed("target") {

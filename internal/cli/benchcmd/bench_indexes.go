@@ -1,6 +1,7 @@
 package benchcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,11 +32,11 @@ func (o *benchOptions) checkIndexFlags(f *pflag.FlagSet) error {
 }
 
 // runIndexBench runs --workload indexes, and prints the measurements that were completed.
-func runIndexBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions, run *bench.Run) error {
+func runIndexBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions, run *bench.Run) (err error) {
 	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string { return run.Progress().Phase })
 	ratios, err := run.MeasureIndexes(cmd.Context(), o.largeKeys)
 	if stop(); !o.keep && !o.cfg.Local {
-		defer dropTestBuckets(cmd, remote, run.Buckets())
+		defer func() { err = cmp.Or(err, dropTestBuckets(cmd, remote, run.Buckets())) }()
 	}
 	if len(ratios) == 0 {
 		return err

@@ -1,6 +1,9 @@
 package benchcmd_test
 
 import (
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -122,5 +125,27 @@ func TestBenchHelpFits80Columns(t *testing.T) {
 		if len(line) > 80 {
 			t.Errorf("a line has %d columns: %s", len(line), line)
 		}
+	}
+}
+
+func TestBenchThatLeavesItsBucketsExitsWith7(t *testing.T) {
+	clitest.StartBenchNode(t, 0)
+	target, err := url.Parse(os.Getenv(config.EndpointVariable))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	server := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("confirm") {
+			r.URL.Path, r.URL.RawQuery = "/missing", ""
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+
+	args := "bench --workload put --count 1 --for 300ms --warm-up 0 --keys 5 --clients 1 --target " + server.URL
+	got := clitest.RunContext(t.Context(), "", strings.Fields(args)...)
+	if got.Code != exit.Partial || got.Stdout == "" || !strings.Contains(got.Stderr, "could not drop the test buckets") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -207,7 +207,7 @@ func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error 
 	}
 	switch {
 	case err == nil && !o.keep:
-		dropTestBuckets(cmd, remote, run.Buckets())
+		return dropTestBuckets(cmd, remote, run.Buckets())
 	case !o.asJSON && (report != nil || path != ""):
 		output.Warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, listBuckets(run.Buckets()))
 	}

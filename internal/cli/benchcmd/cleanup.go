@@ -13,13 +13,13 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/datacmd"
 	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 )
 
 // dropTestBuckets drops the temporary buckets of a run and resets their properties. It stops at the
-// first failure, and then only prints a warning with the remaining buckets, so that the exit code
-// stays that of the run.
-func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []client.Bucket) {
+// first failure, names the remaining buckets, and returns the exit code Partial.
+func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []client.Bucket) error {
 	err := remote.WithClient(func(c *client.Client) error {
 		for ; len(buckets) > 0; buckets = buckets[1:] {
 			bucket := buckets[0]
@@ -37,7 +37,9 @@ func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []clien
 	if err != nil {
 		output.Warn(cmd.ErrOrStderr(), `could not drop the test buckets (%s); use "cartwheel bucket drop" to remove %s`,
 			errmsg.Brief(err), listBuckets(buckets))
+		return exit.Code(exit.Partial)
 	}
+	return nil
 }
 
 // listBuckets lists the buckets as "cartwheel bucket drop" accepts them.
@@ -54,7 +56,7 @@ func listBuckets(buckets []client.Bucket) string {
 }
 
 // resetProperties resets a bucket's properties. It ignores a conflict, which means that the bucket
-// has its own n_val: n_val cannot change while the bucket has tombstones.
+// has its own n_val: n_val cannot change while the bucket has tombstones. See props.ThrowawayPrefix.
 func resetProperties(ctx context.Context, c *client.Client, bucket client.Bucket) error {
 	err := c.ResetProperties(ctx, bucket)
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusConflict {

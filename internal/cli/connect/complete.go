@@ -1,17 +1,22 @@
 package connect
 
 import (
+	"slices"
 	"strings"
 
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
+	"cartwheel/internal/data/keyops"
 )
 
-// CheckComplete returns the exit code Partial if a node has warned any client of r that a list, a count or a query
-// can miss writes. A command calls it after it has printed its result. The warning has already been printed.
+// incompleteWarnings are the sentences with which a node says that a result may be incomplete.
+var incompleteWarnings = append([]string{coverage.MissedWritesWarning, index.UncertainWarning}, keyops.DoubtfulWriteWarnings...)
+
+// CheckComplete returns the exit code Partial if a node has warned any client of r that a scan can miss writes, or that a
+// write may not have had its full effect. A command calls it after it has printed its result. The warning has already been printed.
 func (r *Remote) CheckComplete() error {
-	if r.mayMissWrites.Load() {
+	if r.isIncomplete.Load() {
 		return exit.Code(exit.Partial)
 	}
 	return nil
@@ -19,13 +24,9 @@ func (r *Remote) CheckComplete() error {
 
 // reportWarning prints the warning of a node, and remembers it for CheckComplete.
 func (r *Remote) reportWarning(text string) {
-	if warnsOfMissedWrites(text) {
-		r.mayMissWrites.Store(true)
+	isInText := func(sentence string) bool { return strings.Contains(text, sentence) }
+	if slices.ContainsFunc(incompleteWarnings, isInText) {
+		r.isIncomplete.Store(true)
 	}
 	r.warn(text)
-}
-
-// warnsOfMissedWrites reports whether a warning, which can have several sentences, says that a result may be incomplete.
-func warnsOfMissedWrites(warning string) bool {
-	return strings.Contains(warning, coverage.MissedWritesWarning) || strings.Contains(warning, index.UncertainWarning)
 }

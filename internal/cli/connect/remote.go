@@ -33,7 +33,7 @@ type Remote struct {
 	ringAware   bool   // the value of --ring-aware, if the running command has that flag
 	guessErr    error  // why the command must not connect to the default endpoint
 
-	mayMissWrites atomic.Bool // see CheckComplete
+	isIncomplete atomic.Bool // see CheckComplete
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings

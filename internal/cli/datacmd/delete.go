@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)
 				}
-				return printReceipt(cmd, verbose, receipt)
+				return cmp.Or(printReceipt(cmd, verbose, receipt), remote.CheckComplete())
 			})
 		},
 	}

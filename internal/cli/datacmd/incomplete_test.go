@@ -1,6 +1,7 @@
 package datacmd_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/testkit/clitest"
 	"cartwheel/internal/testkit/rawhttp"
 )
@@ -60,5 +62,52 @@ func TestPartialDropExitsWith7WithoutARetry(t *testing.T) {
 		if requests.Load() != 1 {
 			t.Errorf("%s: the drop was sent %d times", name, requests.Load())
 		}
+	}
+}
+
+func TestDoubtfulWriteExitsWith7(t *testing.T) {
+	run := func(command, warning string) clitest.Result {
+		server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Cartwheel-Warning", warning)
+			w.WriteHeader(http.StatusNoContent)
+		}))
+		return clitest.Run(t, "", append(strings.Fields(command), "--endpoint", server.URL)...)
+	}
+
+	for _, command := range []string{"put b k v", "delete b k", "incr b k --type counters --quiet"} {
+		run(command, "Another warning.").Expect(t, command, 0, "", "Another warning")
+		for _, warning := range keyops.DoubtfulWriteWarnings {
+			run(command, warning).Expect(t, command, 7, "", warning)
+		}
+	}
+	run("incr b k --type counters", "").Expect(t, "an update without its value", 7, "", "returned no value")
+}
+
+func TestIndexWhoseValuesCannotBeCountedExitsWith7(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		switch {
+		case r.Method == http.MethodPut:
+			w.WriteHeader(http.StatusNoContent)
+		case r.URL.Query().Has("count_terms"):
+			http.Error(w, "the disk has failed", http.StatusInternalServerError)
+		default:
+			fmt.Fprint(w, `{"props":{},"indexes":{"a_bin":{"from":"/a","state":"ready"}}}`)
+		}
+		return true
+	}
+	clitest.Run(t, "", "index", "add", "b", "a_bin", "/a").Expect(t, "index add", 7, "the index a_bin of the bucket b is ready\n", "could not count")
+}
+
+func TestInterruptedWatchSucceedsOnlyIfItFollows(t *testing.T) {
+	for flag, want := range map[string]int{"--follow=true": 0, "--follow=false": 1} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) {
+			interrupt()
+			fmt.Fprint(w, `{"cursor":"c"}`)
+		}))
+		if got := clitest.RunContext(ctx, "", "watch", "b", flag, "--endpoint", server.URL); got.Code != want {
+			t.Errorf("%s: %+v", flag, got)
+		}
+		interrupt()
 	}
 }

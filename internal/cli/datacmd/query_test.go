@@ -73,8 +73,8 @@ func TestIndexAdvice(t *testing.T) {
 		t.Errorf("an unknown index: %+v", got)
 	}
 	const header, warning = "NAME      POINTERS  STATE\n", "unreachable members: n3"
-	run("index list b").Expect(t, "a bucket", 0, header+"city_bin  /c        ready (inherited from the bucket type)\n", warning)
-	run("index list --all-buckets").Expect(t, "a type", 0, header+"city_bin  /c        ready\n", warning)
+	run("index list b").Expect(t, "a bucket", exit.Partial, header+"city_bin  /c        ready (inherited from the bucket type)\n", warning)
+	run("index list --all-buckets").Expect(t, "a type", exit.Partial, header+"city_bin  /c        ready\n", warning)
 	if got := run("index list b --json"); !strings.Contains(got.Stdout, `"inherited": true`) || !strings.Contains(got.Stdout, `"n3"`) {
 		t.Errorf("--json: %+v", got)
 	}

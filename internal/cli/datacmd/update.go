@@ -151,11 +151,13 @@ func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []s
 		if err != nil {
 			return errmsg.WithRequestID(err, u.opts.RequestID)
 		}
+		incomplete := remote.CheckComplete()
 		if u.opts.ReturnValue && len(value.JSON) == 0 {
 			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the node returned no value")
+			incomplete = exit.Code(exit.Partial)
 		}
 
 		u.key.Type = cmp.Or(u.key.Type, "counters")
-		return u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value)
+		return cmp.Or(u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value), incomplete)
 	})
 }

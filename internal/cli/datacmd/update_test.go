@@ -66,7 +66,7 @@ func TestIncr(t *testing.T) {
 		{"incr b riak", 1, "", []string{`give the type "default"`, `or the type "counters"`}},
 		{"incr b riak --type default", 0, "1\n", nil},
 		{"incr b riak --type counters", 0, "1\n", nil},
-		{"incr b gone", 0, "", []string{"the update succeeded, but"}},
+		{"incr b gone", 7, "", []string{"the update succeeded, but"}},
 		{"incr b down", 5, "", []string{"W-value unsatisfied", "retry safely with --request-id"}},
 		{"put b k v --type sets", 1, "", []string{"cartwheel incr", "cartwheel update"}},
 	} {

@@ -79,6 +79,8 @@ func (w *watchCommand) run(cmd *cobra.Command, c *client.Client) error {
 		w.opts.Since = file.saved
 	}
 	switch err = w.printFeed(cmd, c, file); {
+	case errors.Is(err, context.Canceled) && !w.follow && cmd.Context().Err() != nil:
+		err = errors.New("the command was interrupted before the feed had caught up")
 	case errors.Is(err, context.Canceled):
 		err = nil
 	case errors.Is(err, client.ErrFeedOff):

@@ -1,6 +1,7 @@
 package securitycmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -58,12 +59,14 @@ func configureIssueCmd(role certs.Role, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// warnOfLostOwners names the replaced files that a node or client may be unable to read. That is no error, because a script may
-// set the owners afterwards.
-func warnOfLostOwners(w io.Writer, tree *certs.Tree) {
+// reportLostOwners names the replaced files that a node or client may be unable to read, and returns the exit code Partial
+// if there are any.
+func reportLostOwners(w io.Writer, tree *certs.Tree) (incomplete error) {
 	for _, lost := range tree.LostOwners {
 		output.Warn(w, "warning: %v; the new file belongs to you, so restore its owner and mode with chown and chmod", lost)
+		incomplete = exit.Code(exit.Partial)
 	}
+	return incomplete
 }
 
 // issueCertificate creates or renews a certificate with the CA in dir, and prints which files to
@@ -74,7 +77,7 @@ func issueCertificate(out, warnings io.Writer, dir string, o certs.IssueRequest)
 		return err
 	}
 	c, err := tree.Issue(o)
-	warnOfLostOwners(warnings, tree)
+	incomplete := reportLostOwners(warnings, tree)
 	if err != nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func issueCertificate(out, warnings io.Writer, dir string, o certs.IssueRequest)
 		next = "the certificate is now valid only for these addresses: " + strings.Join(certs.Hosts(c), ", ") + "\n" + next
 	}
 	_, err = fmt.Fprintf(out, "created the certificate for %s %s, valid until %s\n%s\n", o.Role, o.Name, certs.Date(c.NotAfter), next)
-	return err
+	return cmp.Or(err, incomplete)
 }
 
 // newCertsAuthorityCmd returns "certs authority", whose subcommands "new" and "retire" rotate the
@@ -123,14 +126,18 @@ See docs/operate/secure-cluster.md.`)
 		dir := addDirFlag(sub)
 		sub.RunE = func(cmd *cobra.Command, _ []string) error {
 			tree, err := certs.OpenTree(*dir)
-			if err == nil {
-				err = do(tree)
-				warnOfLostOwners(cmd.ErrOrStderr(), tree)
+			if err != nil {
+				return err
 			}
-			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(*dir, certs.AuthorityDir, certs.AuthorityFile), done)
+
+			err = do(tree)
+			incomplete := reportLostOwners(cmd.ErrOrStderr(), tree)
+			if err != nil {
+				return err
 			}
-			return err
+
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(*dir, certs.AuthorityDir, certs.AuthorityFile), done)
+			return cmp.Or(err, incomplete)
 		}
 		cmd.AddCommand(sub)
 	}

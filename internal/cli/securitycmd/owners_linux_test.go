@@ -35,8 +35,8 @@ func TestFilesOfAnotherUser(t *testing.T) {
 
 	become(800)
 	defer become(0)
-	run("certs node a --renew --new-key", 0, "(800:700) of a/node.key")
-	run("certs authority new", 0, "(800:700) of a/ca.crt")
+	run("certs node a --renew --new-key", 7, "(800:700) of a/node.key")
+	run("certs authority new", 7, "(800:700) of a/ca.crt")
 	run("token add shop --role read --tokens a/tokens.yaml", 1, "(800:700) of a/tokens.yaml")
 
 	for file, want := range map[string]os.FileMode{"a/node.key": 0o600, "a/node.crt": 0o644, "a/tokens.yaml": 0o640} {
