@@ -56,7 +56,7 @@ func listBuckets(buckets []client.Bucket) string {
 }
 
 // resetProperties resets a bucket's properties. It ignores a conflict, which means that the bucket
-// has its own n_val: n_val cannot change while the bucket has tombstones. See props.ThrowawayPrefix.
+// has its own n_val: n_val cannot change while the bucket has tombstones. See package throwaway.
 func resetProperties(ctx context.Context, c *client.Client, bucket client.Bucket) error {
 	err := c.ResetProperties(ctx, bucket)
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusConflict {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"cartwheel/internal/base/throwaway"
 	"cartwheel/ring"
 )
 
@@ -130,11 +131,11 @@ func (s *Set) Levels() []int {
 }
 
 // InUse returns the distinct Properties of all buckets and types, and the defaults, in no
-// particular order. It omits the buckets of benchmarks; see [ThrowawayPrefix].
+// particular order. It omits the buckets of benchmarks; see [throwaway].
 func (s *Set) InUse() []Properties {
 	distinct := map[Properties]bool{s.defaults: true}
 	for k, e := range s.entries {
-		if !isThrowaway(k.bucket) {
+		if !throwaway.IsBucket(k.bucket) {
 			distinct[e.parsed] = true
 		}
 	}
@@ -154,7 +155,7 @@ func (s *Set) InUse() []Properties {
 func (s *Set) InType(typ string) []Properties {
 	distinct := map[Properties]bool{s.Bucket(typ, ""): true}
 	for _, bucket := range s.BucketsOf(typ) {
-		if !isThrowaway(bucket) {
+		if !throwaway.IsBucket(bucket) {
 			distinct[s.Bucket(typ, bucket)] = true
 		}
 	}

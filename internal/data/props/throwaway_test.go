@@ -3,12 +3,14 @@ package props
 import (
 	"slices"
 	"testing"
+
+	"cartwheel/internal/base/throwaway"
 )
 
 func TestOnlyTheBucketsOfBenchmarksAreNotInUse(t *testing.T) {
 	hasOneReplica := func(p Properties) bool { return p.NVal == 1 }
 	for bucket, want := range map[string]bool{
-		ThrowawayPrefix("bench", [4]byte{1, 2, 3, 255}) + "-n1": false,
+		throwaway.Prefix("bench", [4]byte{1, 2, 3, 255}) + "-n1": false,
 		"shard-0a1b2c3d-n1":   true,
 		"my-throwaway-bucket": true,
 	} {
