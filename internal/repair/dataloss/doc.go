@@ -18,5 +18,6 @@
 //	zones.go     the rule for writes that a single zone acknowledges
 //	document.go  the document, and how two versions merge
 //	tracker.go   one node's copy of the document, and the events that change it
+//	emptied.go   the partitions that have lost all their replicas
 //	conflicts.go the comparison of linearizable keys after a rollback, and the keys that it reports
 package dataloss

@@ -72,12 +72,14 @@ type snapshot struct {
 	encoded        []byte
 	digest         uint64
 	unacknowledged []Incident
+	emptied        []Scope // see emptied.go
 }
 
 // newSnapshot returns d together with its encoding, its digest and its unacknowledged incidents.
 func newSnapshot(d document) *snapshot {
 	s := &snapshot{document: d, encoded: d.encode(), unacknowledged: d.filterIncidents(Incident.Unacknowledged)}
 	s.digest = hash64(s.encoded)
+	s.emptied = d.emptiedScopes()
 	return s
 }
 
@@ -137,8 +139,8 @@ func (t *Tracker) ReportCorruption(name string, scope Scope) {
 
 // addIncident adds an incident of this node to d, or extends the incident that has the same name.
 // newFiles sets Incident.NewFiles. Once the node has maxUnfinished unfinished incidents, all
-// further reports go into one incident that covers all of its data.
-func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope, newFiles bool) {
+// further reports go into one incident that covers all of its data. It returns the incident.
+func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope, newFiles bool) Incident {
 	if own := d.filterIncidents(func(i Incident) bool { return i.Member == t.cfg.Self && !i.isFinished() }); len(own) >= maxUnfinished {
 		name, scope = "overflow after "+own[0].ID, Scope{All: true}
 	}
@@ -155,6 +157,7 @@ func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope,
 			i.Scope.Hints != known.Scope.Hints || i.Scope.All != known.Scope.All
 	}
 	d.Incidents[i.ID] = i
+	return i
 }
 
 // ReportMetadata reports possible data loss, because this node has lost metadata that no member
@@ -422,6 +425,7 @@ func (t *Tracker) updateDocument(change func(document)) error {
 			i.Risk = maxRisk(i.Risk, Assess(t.ring, t.cfg.Buckets(), d.openLosses(i.ID), []Copies{i.Copies}))
 		}
 		d.Incidents[i.ID] = i
+		d.recordEmptied(i, t.ring, t.cfg.Buckets)
 	}
 	after := newSnapshot(document{}.merge(d))
 	if after.digest == before.digest {

@@ -49,6 +49,9 @@ type Config struct {
 	// ConfirmedTime returns the time by which records may be dropped without a round when the wall
 	// clock shows now. If it is nil, the wall clock is trusted.
 	ConfirmedTime func(now time.Time) time.Time
+	// AwaitsRestore reports whether partitions have lost all their replicas, and the report is not acknowledged yet. The node
+	// then objects to all rounds, so that a restore can take every missing key for lost.
+	AwaitsRestore func() bool
 }
 
 // LocalState connects the reaper to the node's knowledge of misplaced and missing data.

@@ -200,6 +200,8 @@ func (r *Reaper) currentVote(byKey bool) vote {
 		v.Objection = "is still checking whether it has missed any tombstone reaping"
 	case recovering > 0:
 		v.Objection = fmt.Sprintf("is recovering %d of %d partitions", recovering, view.Ring.Partitions())
+	case r.cfg.AwaitsRestore != nil && r.cfg.AwaitsRestore():
+		v.Objection = `waits for a restore, until the data loss is acknowledged; run "cartwheel data-loss" for the next steps`
 	}
 	return v
 }
