@@ -45,8 +45,8 @@ func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp
 	switch {
 	case status == http.StatusOK && (cl.path == "/ping" || cl.path == "/readyz"):
 		genuine = isOKBody(body)
-	case status == http.StatusOK && cl.stream:
-		genuine = media != "text/html" // the caller checks the form of each line
+	case status == http.StatusOK && (cl.stream || cl.path == backupPath):
+		genuine = media != "text/html" // the caller checks the form of the body
 	case status == http.StatusNoContent, status == http.StatusNotModified, status == http.StatusCreated && len(body) == 0,
 		status == http.StatusNotFound && media != "text/html", !cl.object && json.Valid(body):
 		// Riak sends such responses behind a proxy that replaces the Server header.
