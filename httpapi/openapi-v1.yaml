@@ -2223,6 +2223,9 @@ paths:
                     additionalProperties:
                       type: integer
                     type: object
+                  has_reaped:
+                    description: The cluster has reaped tombstones. It is set only for a page from another cluster that has no objects.
+                    type: boolean
                   keys:
                     additionalProperties:
                       items:
@@ -2234,6 +2237,9 @@ paths:
                     type: integer
                   misses_deletes:
                     description: The backup has reaped tombstones that the cluster may never have had, so those keys stay.
+                    type: boolean
+                  omits_properties:
+                    description: Some of the saved properties are not in force.
                     type: boolean
                   other_cluster:
                     type: boolean

@@ -1242,6 +1242,8 @@ paths:
                   counts: {type: object, additionalProperties: {type: integer}}
                   keys: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   properties: {type: array, items: {type: string}}
+                  omits_properties: {type: boolean, description: Some of the saved properties are not in force.}
+                  has_reaped: {type: boolean, description: "The cluster has reaped tombstones. It is set only for a page from another cluster that has no objects."}
                   max_page_bytes: {type: integer, description: The unpacked size up to which this node wants several blocks in one request.}
                   cluster: {type: string, description: The id of the cluster that has restored the page.}
         "400": {$ref: "#/components/responses/Error"}

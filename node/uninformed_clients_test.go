@@ -13,7 +13,6 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
-	"cartwheel/internal/tools/backupjob"
 )
 
 // firstOf returns the first element of an iteration.
@@ -85,7 +84,8 @@ func TestClientsFailOverFromAnUninformedNode(t *testing.T) {
 				c.Close()
 			}
 		}
-		backup := &backupjob.Job{HTTP: healthy.Env.HTTP, Endpoints: endpoints, Notify: func(text string) { t.Errorf("the backup warns: %s", text) }}
+		backup := nodetest.NewBackupJob(t, healthy.Env.HTTP, endpoints...)
+		backup.Notify = func(text string) { t.Errorf("the backup warns: %s", text) }
 		nodetest.Must(t, backup.BackupStream(ctx, io.Discard))
 	})
 }

@@ -1,28 +1,28 @@
 package bulkcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
-	"os"
-	"path/filepath"
+	"sync"
 	"time"
 
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
 	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/tools/backupjob"
+	"cartwheel/internal/tools/job"
 )
 
 // newBackupCmd returns "backup", which saves a running cluster to a directory or to standard
-// output, and exits with code 7 if the backup has gaps.
+// output, and exits with code 7 if the backup may be incomplete.
 func newBackupCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		j     backupjob.Job
@@ -37,11 +37,11 @@ The address of one node is enough.
 
 A successful backup contains the writes that a majority of their key's owners had stored when the
 backup started. Later writes may or may not be included. If a backup to a directory fails, run the
-same command again to resume it.
+same command again, which downloads only the partitions that are missing or have changed.
 
 If the members that cannot be read are enough for a write quorum, the backup can miss writes that
-only they have. The command then warns, and records the warning in the backup. With --strict, it
-fails after --retry-for instead. Use --strict in scheduled jobs that delete older backups.
+only they have. The command then records that in the backup, and exits with code 7. With --strict,
+it fails after --retry-for instead, and leaves the backup unfinished.
 
 If too few owners of some partitions are up for longer than --retry-for, the backup fails. With
 --partial, the command instead saves the data that it can read, records those partitions as gaps,
@@ -71,16 +71,16 @@ See docs/operate/backup.md.`,
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "",
-		"`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
+		"`directory` of an earlier backup of this cluster; unchanged partitions are linked or copied from it instead of being downloaded")
 	cmd.Flags().BoolVar(&j.Partial, "partial", false, "if too few owners of a partition are up, save the data that can be read; "+
 		"exit with code 7 if the backup is incomplete")
-	cmd.Flags().BoolVar(&j.Strict, "strict", false, "fail instead of warning if unreachable members may have writes that the backup would miss")
+	cmd.Flags().BoolVar(&j.Strict, "strict", false, "leave the backup unfinished if unreachable members may have writes that it would miss")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
 
 // newRestoreCmd returns "restore", which merges a backup into a running cluster, lists the keys
-// that it did not restore, and exits with code 7 if the backup has gaps.
+// that it did not restore, and exits with code 7 if it has left anything out.
 func newRestoreCmd(remote *connect.Remote) *cobra.Command {
 	var j backupjob.Job
 	cmd := &cobra.Command{
@@ -88,15 +88,17 @@ func newRestoreCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Merge a backup into a running cluster",
 		Long: `Merge a backup into a running cluster, which can be the original cluster or another one. A restore
 never overwrites newer writes, and is safe to repeat. Buckets and bucket types that have no
-properties get those from the backup. If a restore from files is interrupted, run the same command
-again to continue it.
+properties get those from the backup. If a restore is interrupted, run the same command again.
 
 Keys that were deleted after the backup stay deleted, and are listed on standard output. Use
---revive to bring them back. To undo one drop, add its --bucket and --prefix.
+--revive to bring them back. To undo one drop, add its --bucket and --prefix. A backup of another
+cluster needs --revive once this cluster has reaped any tombstone.
 
 Files are verified first. If a file is corrupt, nothing is restored unless you pass --skip-damaged.
-A backup from standard input is restored up to the first corruption. For a partial backup, the
-command lists the gaps and exits with code 7, even with --dry-run.
+A backup from standard input is restored up to the first corruption.
+
+The command exits with code 7, even with --dry-run, if it leaves out a key or a property, or if the
+backup itself may be incomplete.
 
 See docs/operate/backup.md.`,
 		Example: `  cartwheel restore /backups/monday --dry-run
@@ -113,29 +115,16 @@ See docs/operate/backup.md.`,
 				return exit.Usagef("--prefix needs --bucket; specify the bucket whose keys you want to restore")
 			}
 
-			// The keys are not buffered, because a repeat of a killed restore would not list them again.
 			j.OnKey = func(outcome backup.Outcome, path string) error {
 				_, err := fmt.Fprintln(cmd.OutOrStdout(), output.Printable(string(outcome)+" "+path))
 				return err
 			}
-			if cache, err := os.UserCacheDir(); err == nil { // Without a home directory, a repeat starts from the beginning.
-				j.StateDir = filepath.Join(cache, "cartwheel")
-			}
-			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return formatRestoreProgress(p, j.DryRun) }, func() error {
+			return runBackupJob(cmd, remote, &j, func(p job.Progress) string { return formatRestoreProgress(p, j.DryRun) }, func() error {
 				if args[0] == "-" {
 					return j.RestoreStream(cmd.Context(), cmd.InOrStdin())
 				}
 				return j.Restore(cmd.Context(), args[0])
 			})
-			if p := j.Progress(); j.StateDir != "" && !j.DryRun && p.Done > 0 && p.Done < p.Total {
-				output.Warn(cmd.ErrOrStderr(), "to continue the restore, run the same command again")
-			}
-			finished := err == nil || errors.Is(err, exit.Code(exit.Partial))
-			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
-				output.Warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they may have been deleted on purpose; `+
-					"use --revive to bring them back")
-			}
-			return err
 		},
 	}
 	f := cmd.Flags()
@@ -143,7 +132,7 @@ See docs/operate/backup.md.`,
 	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
 	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
 	f.BoolVar(&j.Fast, "fast", false, "do not throttle the restore, even if it slows down clients")
-	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing; the command still fails")
+	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing, and exit with code 7")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
@@ -158,8 +147,8 @@ func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
 
 // runBackupJob validates the flags, configures j's connection to the cluster, and calls run with a
 // progress display. It prints a summary that format produces, and returns the exit code Partial as
-// an error if the backup has gaps.
-func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, format func(backupjob.Progress) string, run func() error) error {
+// an error if the result is incomplete.
+func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, format func(job.Progress) string, run func() error) error {
 	switch {
 	case j.RetryFor < 0:
 		return exit.Usagef("--retry-for %v must not be negative", j.RetryFor)
@@ -169,77 +158,66 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	case len(remote.Endpoints) == 0:
 		return exit.Usagef("--endpoint is empty; specify the URL of a node")
 	}
-	if err := remote.WithClient(func(*client.Client) error { return nil }); err != nil { // only validates the endpoints
-		return err
-	}
+
 	cfg, err := remote.ClientConfig()
 	if err != nil {
 		return err
 	}
-	stderr, start := cmd.ErrOrStderr(), time.Now()
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost, transport.DisableCompression, transport.TLSClientConfig = 8, true, cfg.TLS.Clone()
-	defer transport.CloseIdleConnections()
-	j.HTTP, j.Endpoints, j.Token = &http.Client{Transport: transport}, cfg.Endpoints, cfg.Token
-	// Do not follow redirects, which could send the token over a connection without TLS.
-	if j.Token != "" {
-		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	}
+	stderr := cmd.ErrOrStderr()
 	j.Notify = func(text string) { output.WarnAboveProgress(stderr, "%s", output.Printable(text)) }
-	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
-	var estimator output.Estimator
-	describe := func(p backupjob.Progress, counts string, estimate func(done, total int64) string) string {
-		if p.Total == 0 && p.Verified > 0 {
-			return "verified " + output.Plural(p.Verified, "file")
-		}
-		if p.IsWaiting && p.Retrying == nil {
-			return counts + ", waiting; repair may be paused or throttled"
-		}
-		return counts + estimate(p.Done, p.Total)
+
+	// Every page would repeat a node's warning.
+	var warned sync.Once
+	cfg.OnWarning = func(text string) { warned.Do(func() { j.Notify(text) }) }
+	cfg.Retries = cmp.Or(len(cfg.Endpoints)-1, -1) // Each endpoint gets one attempt, and the job retries for --retry-for.
+	if j.Client, err = client.New(cfg); err != nil {
+		return exit.Usagef("%v", errmsg.Plain(err))
 	}
-	line := func(p backupjob.Progress) string { return describe(p, format(p), estimator.Suffix) + retrySuffix(p) }
-	stop := output.ShowProgress(stderr, line, func() (func(backupjob.Progress), func()) {
-		bar := output.NewBar(stderr, 100, progressbar.OptionSetWidth(20), progressbar.OptionSetPredictTime(false))
-		return func(p backupjob.Progress) {
-			bar.Describe(fmt.Sprintf("%s%.*s", describe(p, output.Plural(p.Objects, "object"), estimator.TimeLeft), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
-			if p.Total > 0 {
-				_ = bar.Set64(100 * p.Done / p.Total) // a drawing error must not stop the job
-			}
-		}, func() { _ = bar.Clear() }
-	}, j.Progress)
+	defer j.Client.Close()
+
+	start := time.Now()
+	stop := showJob(stderr, j.Progress, format)
 	err = run()
 	stop()
-	_, partial := errors.AsType[*backupjob.PartialError](err)
-	if p, elapsed := j.Progress(), time.Since(start).Round(10*time.Millisecond); err == nil {
-		output.Warn(stderr, "%s, in %v", format(p), elapsed)
-	} else if partial {
-		output.Warn(stderr, "%s, in %v, but with gaps", format(p), elapsed)
-	} else if p.Objects > 0 {
-		output.Warn(stderr, "%s; the %s is incomplete", format(p), cmd.Name())
+
+	p := j.Progress()
+	partial, isPartial := errors.AsType[*backupjob.PartialError](err)
+	if err != nil && !isPartial {
+		if p.Counts[backupjob.Objects] > 0 {
+			output.Warn(stderr, "%s; the %s is incomplete", format(p), cmd.Name())
+		}
+		if _, isUnavailable := errors.AsType[*client.QuorumError](err); isUnavailable {
+			return errors.New(errmsg.Plain(err)) // This keeps the job's advice, and the exit code Failed.
+		}
+		return err
 	}
-	if partial {
-		output.Warn(stderr, "cartwheel: %v", err)
-		return exit.Code(exit.Partial)
+
+	output.Warn(stderr, "%s, in %v", format(p), time.Since(start).Round(10*time.Millisecond))
+	if !isPartial {
+		return nil
 	}
-	return err
+	for _, reason := range partial.Omissions {
+		output.Warn(stderr, "cartwheel: %s", reason)
+	}
+	return exit.Code(exit.Partial)
 }
 
-func formatBackupProgress(p backupjob.Progress) string {
+func formatBackupProgress(p job.Progress) string {
 	s := fmt.Sprintf("saved %s, %s, %d of %s",
-		output.Plural(p.Objects, "object"), humanize.MiB(p.Bytes, 1), p.Done, output.Plural(p.Total, "partition"))
-	if p.Reused > 0 {
-		s += fmt.Sprintf(" (%d reused)", p.Reused)
+		output.Plural(p.Counts[backupjob.Objects], "object"), humanize.MiB(p.Counts[backupjob.Bytes], 1), p.Done, output.Plural(p.Total, "partition"))
+	if reused := p.Counts[backupjob.Reused]; reused > 0 {
+		s += fmt.Sprintf(" (%d reused)", reused)
 	}
 	return s
 }
 
 // formatRestoreProgress counts the objects of a restore by outcome. If dryRun is set, the text says
 // that it describes a dry run.
-func formatRestoreProgress(p backupjob.Progress, dryRun bool) string {
-	s := fmt.Sprintf("%s: %d restored", output.Plural(p.Objects, "object"), p.Counts[backup.Restored])
-	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
-		if p.Counts[o] > 0 {
-			s += fmt.Sprintf(", %d %s", p.Counts[o], o)
+func formatRestoreProgress(p job.Progress, dryRun bool) string {
+	s := fmt.Sprintf("%s: %d restored", output.Plural(p.Counts[backupjob.Objects], "object"), p.Counts[job.Counter(backup.Restored)])
+	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Expired, backup.Deleted, backup.Reaped, backup.Rewritten} {
+		if n := p.Counts[job.Counter(o)]; n > 0 {
+			s += fmt.Sprintf(", %d %s", n, o)
 		}
 	}
 	if dryRun {

@@ -16,7 +16,10 @@ func TestExitCodeOfAPartialBackup(t *testing.T) {
 	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := archive.Header{Cluster: "c", Partitions: 2}
 		switch q := r.URL.Query(); {
-		case r.Method == http.MethodPost:
+		case r.URL.Path == "/ping": // The client checks that a node has sent the JSON responses.
+			_, _ = io.WriteString(w, "OK")
+			return
+		case r.URL.Path != "/backup":
 			_, _ = io.WriteString(w, `{"counts":{}}`)
 			return
 		case q.Get("partition") != "1":

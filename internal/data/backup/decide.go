@@ -14,10 +14,11 @@ import (
 // Outcome describes the effect of a restore on one key.
 type Outcome string
 
-// A [Report] lists the keys for all outcomes except Restored and Unchanged.
+// A [Report] lists the keys for all outcomes except Restored, Unchanged and Expired.
 const (
 	Restored  Outcome = "restored"  // the cluster lacked part of the object and now has it
 	Unchanged Outcome = "unchanged" // the cluster already has the same or a newer version
+	Expired   Outcome = "expired"   // like Restored, but the saved values have expired
 	Deleted   Outcome = "deleted"   // the key was deleted after the backup and stays deleted
 	Reaped    Outcome = "reaped"    // the key may have been deleted and reaped, so it is not restored
 	Rewritten Outcome = "rewritten" // the key may have been deleted, and now has another value
@@ -29,6 +30,7 @@ type restorePolicy struct {
 	revive                    bool
 	foreign                   bool   // the backup is from another cluster, so reap epochs are not comparable
 	diverged                  bool   // the backup is from the other side of a split; see hasDiverged
+	emptied                   bool   // see Config.IsEmptied
 	backupEpoch, currentEpoch uint64 // the partition's reap epoch in the backup and in the cluster
 	now                       time.Time
 	stamp                     vclock.Time   // a timestamp from before the current replicas were read
@@ -78,6 +80,12 @@ func (p *restorePolicy) decide(saved, current vclock.Object, lastWriteWins bool)
 		return joined, Unchanged
 	}
 	return p.reviveValues(saved, current, lastWriteWins), Revived
+}
+
+// hasExpired reports whether o has values, and all of them have expired.
+func hasExpired(o vclock.Object, now time.Time) bool {
+	isValue := func(s vclock.Sibling) bool { return !s.Deleted }
+	return slices.ContainsFunc(o.Siblings, isValue) && !o.Lives(now, false)
 }
 
 // mayHaveReaped reports whether the key may have been deleted and reaped since the backup. writtenAt is

@@ -15,7 +15,8 @@
 //     If the other members are enough for a write quorum, the page says that it may miss writes.
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go). That also
-//     holds for a backup from the other side of a split (history.go).
+//     holds for a backup from the other side of a split (history.go). A partition that has lost all its
+//     replicas is an exception, because it no longer knows the deletes from before that loss.
 //   - A restore counts no increment twice, because it merges the states of data types (decide_typed.go).
 //   - A restore writes linearizable keys by Paxos rounds, with versions above the saved ones (register.go).
 //   - After a page is restored, a majority of the owners has stored it durably. Anti-entropy copies

@@ -37,4 +37,9 @@ var jsonFormats = []formattest.Case{
 		Value: Report{Counts: map[Outcome]int64{}, MaxPageBytes: 1, Cluster: "cluster"},
 		JSON:  `{"other_cluster": false, "counts": {}, "max_page_bytes": 1, "cluster": "cluster"}`,
 	},
+	{
+		Name:  "restore report on a header",
+		Value: Report{Counts: map[Outcome]int64{Expired: 1}, OmitsProperties: true, HasReaped: true},
+		JSON:  `{"other_cluster": false, "counts": {"expired": 1}, "omits_properties": true, "has_reaped": true}`,
+	},
 }

@@ -38,9 +38,29 @@ func hasDiverged(savedRemoved, removed []string, backupEpoch, currentEpoch uint6
 // writtenAt is the time at which the oldest part of that value was written, or any earlier time.
 //
 // An epoch identifies its round. It is also a time in Unix milliseconds, and no value that was written after that time has been reaped.
+//
+// A partition that has lost all its replicas is like one in a new cluster. Its earlier rounds do not explain why a key is missing.
 func (p *restorePolicy) mayHaveReapedSince(writtenAt vclock.Time) bool {
-	if p.foreign || p.currentEpoch == 0 || p.currentEpoch == p.backupEpoch {
+	if p.foreign || p.emptied || p.currentEpoch == 0 || p.currentEpoch == p.backupEpoch {
 		return false
 	}
 	return p.currentEpoch > p.backupEpoch || p.diverged && writtenAt.Wall().UnixMilli() <= int64(p.currentEpoch)
+}
+
+// missesDeletes reports whether the backup's cluster may have reaped tombstones that this cluster has never had.
+func (p *restorePolicy) missesDeletes() bool {
+	if p.foreign || p.emptied || p.backupEpoch == 0 || p.backupEpoch == p.currentEpoch {
+		return false
+	}
+	return p.backupEpoch > p.currentEpoch || p.diverged
+}
+
+// hasReaped reports whether the cluster has ever reaped a tombstone.
+func (s *Service) hasReaped(r *ring.Ring) bool {
+	for p := range r.Partitions() {
+		if s.cfg.ReapEpoch(uint16(p)) > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -220,7 +220,8 @@ func (r *pageRestore) restoreRegisters(ctx context.Context, policy *restorePolic
 		if errs[i] != nil {
 			return 0, fmt.Errorf("restore %s: %w", PathOf(key.Name), errs[i])
 		}
-		if r.report.addOutcome(key.Name, outcomes[i]); !r.DryRun && (outcomes[i] == Restored || outcomes[i] == Revived) {
+		r.report.addOutcome(key.Name, outcomes[i])
+		if !r.DryRun && (outcomes[i] == Restored || outcomes[i] == Revived || outcomes[i] == Expired) {
 			cost += registerWriteCost * max(1, key.Object.Size()>>12)
 		}
 	}
@@ -235,6 +236,9 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 		return "", fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	write, outcome := policy.decideRegister(&saved, &current, k.Object.LatestTime(), k.current.LatestTime())
+	if outcome == Restored && saved.Value != nil && !policy.hasLiveValue(&saved) {
+		outcome = Expired
+	}
 	if !write || r.DryRun {
 		return outcome, nil
 	}

@@ -47,8 +47,8 @@ type Properties interface {
 	// no node discards the value's tombstone merely because the bucket's ttl has passed.
 	AllowLifetime(ctx context.Context, name string, lifetime time.Duration) error
 	// Restore applies those properties in a document from Encode that the cluster lacks. It returns
-	// a message for each bucket or type that it changes.
-	Restore(ctx context.Context, document []byte, o Options) ([]string, error)
+	// a message for each bucket or type that it changes. isComplete says that all saved properties are in force.
+	Restore(ctx context.Context, document []byte, o Options) (messages []string, isComplete bool, err error)
 }
 
 // Config holds the dependencies of a Service. All fields are required.
@@ -92,6 +92,9 @@ type Config struct {
 
 	// DataLoss describes data loss that no operator has acknowledged, or returns "".
 	DataLoss func() string
+	// IsEmptied reports whether all replicas of a partition and an n_val have been lost, and no
+	// tombstone has been reaped since.
+	IsEmptied func(partition uint16, n int) bool
 	// ReapEpoch returns the reap epoch of a partition. The epoch increases on all members before
 	// any of the partition's tombstones is reaped.
 	ReapEpoch func(partition uint16) uint64

@@ -11,7 +11,7 @@ func TestRestoreIgnoresFlags(t *testing.T) {
 	}
 	target, _ := newTable(t, "n2")
 	changes, kept, err := target.Set().Lacking(source.Set().Encode(), "", "", false)
-	if len(changes) != 0 || len(kept) != 0 || err != nil {
-		t.Errorf("the restore has the changes %v, the messages %q and the error %v, want none", changes, kept, err)
+	if len(changes) != 0 || len(kept.Messages) != 0 || err != nil {
+		t.Errorf("the restore has the changes %v, the messages %q and the error %v, want none", changes, kept.Messages, err)
 	}
 }

@@ -113,8 +113,8 @@ func TestRestoreReportsExplicitDW(t *testing.T) {
 	for present, want := range map[string]int{`{"w":1}`: 1, `{"w":1,"dw":"quorum"}`: 0} {
 		table, _ := newTable(t, "n2")
 		apply(t, table, "b", `{"props":`+present+`}`)
-		if _, kept, err := table.Set().Lacking(saved.Set().Encode(), "", "", true); err != nil || len(kept) != want {
-			t.Errorf("restore over %s: got the notes %q and the error %v, want %d notes", present, kept, err, want)
+		if _, kept, err := table.Set().Lacking(saved.Set().Encode(), "", "", true); err != nil || len(kept.Messages) != want || kept.KeepsOthers != (want > 0) {
+			t.Errorf("restore over %s: got the notes %q and the error %v, want %d notes", present, kept.Messages, err, want)
 		}
 	}
 }

@@ -49,22 +49,30 @@ func checkSavedSize(document []byte) error {
 	return nil
 }
 
+// RestoreNotes describes how the properties in a backup differ from a cluster's, beyond the changes that restore them.
+type RestoreNotes struct {
+	// Messages names each bucket or type that keeps properties that differ from the backup's, and the effects of another N.
+	Messages []string
+	// KeepsOthers says that a bucket or type keeps properties that differ from the backup's.
+	KeepsOthers bool
+	// SetAgain has an empty change for each bucket or type that has got the backup's values by a later change, such as an
+	// earlier restore. Other members may still lack that change.
+	SetAgain []Change
+}
+
 // Lacking returns the changes that restore the properties in a backup's document, for those buckets
 // and types that have no properties in s. A bucket whose properties were reset is restored only if
 // reset is true. The change of a type comes before those of its buckets. If bucket is not empty,
 // only that bucket and its type typ are considered. Lacking fails if the document is corrupt, too
 // large or has an invalid value, or if a type exists in s with a data type or a consistency other than
 // the backup's.
-//
-// messages names each bucket or type that keeps current properties that differ from the backup's,
-// and the effects of an N that differs from the backup's.
-func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, messages []string, err error) {
+func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, notes RestoreNotes, err error) {
 	if err := checkSavedSize(document); err != nil {
-		return nil, nil, err
+		return nil, notes, err
 	}
 	saved, err := decodeDocument(document)
 	if err != nil {
-		return nil, nil, err
+		return nil, notes, err
 	}
 	adaptToN := s.newNAdapter(saved)
 	for _, k := range slices.SortedFunc(maps.Keys(saved), bucketKey.compare) {
@@ -73,15 +81,19 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		}
 		dataType, consistent := saved[typeKey(k.typ)].savedDataType(k.typ), saved[typeKey(k.typ)].savedAsConsistent(k.typ)
 		if err := cmp.Or(s.CheckSavedConsistency(k.typ, consistent), s.CheckSavedDataType(k.typ, dataType)); err != nil {
-			return nil, nil, err
+			return nil, notes, err
 		}
+		values := maps.Collect(saved[k].effectiveValues)
 		if e := s.entry(k); e != nil && (e.countExplicit() > 0 || !reset) {
-			if list := s.listDifferences(k, saved[k]); len(list) > 0 {
-				messages = append(messages, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
+			adaptToN(k, values) // An n_val that has followed N is no difference.
+			if list := s.listDifferences(k, values); len(list) > 0 {
+				notes.Messages = append(notes.Messages, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
+				notes.KeepsOthers = true
+			} else if !maps.EqualFunc(e.props, saved[k].props, haveSameStamp) {
+				notes.SetAgain = append(notes.SetAgain, Change{key: k, isRestored: true})
 			}
 			continue
 		}
-		values := maps.Collect(saved[k].effectiveValues)
 		// An older version may have stored these values without effect, and a restore must not activate them.
 		withoutEffect := map[string]json.RawMessage{}
 		for visible, hidden := range hiddenTwins {
@@ -101,7 +113,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 				delete(values, consistentName)
 			}
 		}
-		messages = append(messages, adaptToN(k, values)...)
+		notes.Messages = append(notes.Messages, adaptToN(k, values)...)
 		// Validate the values like a client's change.
 		body := mustMarshal(map[string]any{"props": values})
 		var c Change
@@ -111,7 +123,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			c, err = ParseChange(k.typ, k.bucket, body)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("%v: %w", k, err)
+			return nil, notes, fmt.Errorf("%v: %w", k, err)
 		}
 		maps.Copy(c.values, withoutEffect)
 		c = c.withoutDeferring(deferredNames) // A backup has only the values that a bucket has set itself.
@@ -119,8 +131,10 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
-	return changes, messages, nil
+	return changes, notes, nil
 }
+
+func haveSameStamp(a, b register) bool { return a.stamp == b.stamp }
 
 // savedDataType returns the data type in the state of the bucket type typ.
 func (s state) savedDataType(typ string) crdt.Type {
@@ -174,6 +188,9 @@ func (s *Set) dropOverridden(k bucketKey, dataType crdt.Type, savedType state, v
 	}
 }
 
+// IsRestored reports whether c comes from a backup.
+func (c Change) IsRestored() bool { return c.isRestored }
+
 // Target returns the bucket type and bucket that c changes, and a description of them for messages.
 // bucket is empty for a change of a type.
 func (c Change) Target() (typ, bucket, description string) {
@@ -207,9 +224,9 @@ func (c Change) Harmless(s *Set) (_ Change, omitted []string) {
 
 // listDifferences returns "name value" for each property in saved that differs from k's value in s,
 // in sorted order.
-func (s *Set) listDifferences(k bucketKey, saved state) (list []string) {
+func (s *Set) listDifferences(k bucketKey, saved map[string]json.RawMessage) (list []string) {
 	now := s.JSON(k.typ, k.bucket)
-	for name, value := range saved.effectiveValues {
+	for name, value := range saved {
 		// An unset dw is shown as "quorum", but differs from an explicit one.
 		unsetDW := name == dwName && string(now[dwFollowsWName]) == "true"
 		if !isHidden(name) && (unsetDW || !bytes.Equal(value, now[name])) {

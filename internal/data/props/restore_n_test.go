@@ -43,12 +43,15 @@ func TestRestoreAdaptsToTheClustersN(t *testing.T) {
 			document = old.Encode()
 		}
 		target := newSet(Defaults{N: 5})
-		changes, messages, err := target.Lacking(document, "", "", false)
+		changes, notes, err := target.Lacking(document, "", "", false)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, change := range changes {
 			target = target.Preview(change)
+		}
+		if _, again, err := target.Lacking(document, "", "", false); err != nil || again.KeepsOthers {
+			t.Errorf("%s: a second restore finds differences: %q, %v", name, again.Messages, err)
 		}
 		for i, typ := range types {
 			if p := target.Bucket(typ.Name, ""); !p.Consistent || p.Replicas() != c.replicas[i] {
@@ -56,8 +59,8 @@ func TestRestoreAdaptsToTheClustersN(t *testing.T) {
 			}
 		}
 		for _, text := range []string{follows, keeps, disjoint} {
-			if strings.Count(strings.Join(messages, "\n"), text) != c.messages[text] {
-				t.Errorf("%s: want %q %d times in %q", name, text, c.messages[text], messages)
+			if strings.Count(strings.Join(notes.Messages, "\n"), text) != c.messages[text] {
+				t.Errorf("%s: want %q %d times in %q", name, text, c.messages[text], notes.Messages)
 			}
 		}
 	}

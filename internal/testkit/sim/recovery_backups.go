@@ -24,17 +24,17 @@ type snapshot struct {
 	wasAlone  bool // the cluster had no other member
 }
 
-// newBackupJob returns a job that backs up or restores through a random running member.
-func (r *recovery) newBackupJob() *backupjob.Job {
-	j := &backupjob.Job{HTTP: r.c.http, RetryFor: 30 * time.Second, Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil }}
-	j.Endpoints = []string{r.c.machines[r.runningMember()].host + ":80"}
+// newBackupJob returns a job that backs up or restores through the given machine.
+func (r *recovery) newBackupJob(machine int) *backupjob.Job {
+	j := nodetest.NewBackupJob(r.c.t, r.c.http, r.c.machines[machine].host+":80")
+	j.RetryFor, j.Notify = 30*time.Second, func(string) {}
 	return j
 }
 
 // backUp writes a backup of the cluster to a new directory.
 func (r *recovery) backUp() (dir string, err error) {
 	dir = filepath.Join(r.c.dataRoot, r.newName("backup"))
-	return dir, r.newBackupJob().Backup(context.Background(), dir, "")
+	return dir, nodetest.UnlessFinished(r.newBackupJob(r.runningMember()).Backup(context.Background(), dir, ""))
 }
 
 // mustBackUp writes a backup, appends it to r.backups, and returns its directory. It fails the test if the backup fails.
@@ -52,15 +52,15 @@ func (r *recovery) mustBackUp() string {
 // keys that were deleted after the backup. It fails the test if the restore fails. It returns the
 // outcomes of the keys that the restore has listed, by path.
 func (r *recovery) restoreBackup(dir string, revive bool) map[string]backup.Outcome {
-	j, listed := r.newBackupJob(), map[string]backup.Outcome{}
+	j, listed := r.newBackupJob(r.runningMember()), map[string]backup.Outcome{}
 	j.OnKey = func(o backup.Outcome, path string) error { listed[path] = o; return nil }
 	if j.Revive, j.Fast = revive, true; revive {
 		r.c.registers.exempt(exemptRevive)
 	}
-	if err := j.Restore(context.Background(), dir); err != nil {
+	if err := j.Restore(context.Background(), dir); nodetest.UnlessFinished(err) != nil {
 		r.c.t.Errorf("restore %s: %v", dir, err)
 	}
-	r.log("restored %s (revive: %v): %v", filepath.Base(dir), revive, j.Progress().Counts)
+	r.log("restored %s (revive: %v): %v", filepath.Base(dir), revive, nodetest.Outcomes(j))
 	return listed
 }
 

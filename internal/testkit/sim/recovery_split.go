@@ -162,8 +162,7 @@ func (r *recovery) splitByMistake() {
 	r.c.net.HealAll()
 	time.Sleep(time.Duration(r.rng.IntN(15)) * time.Second) // The kept side may or may not learn of its removal.
 
-	j, dir := r.newBackupJob(), r.c.dataRoot+"/"+r.newName("backup")
-	j.Endpoints = []string{r.c.machines[other[0]].host + ":80"}
+	j, dir := r.newBackupJob(other[0]), r.c.dataRoot+"/"+r.newName("backup")
 	if err := j.Backup(context.Background(), dir, ""); err != nil {
 		r.c.t.Errorf("back up the other side: %v", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -21,19 +20,15 @@ import (
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/base/shellword"
+	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/tools/job"
 )
 
 // fetchConcurrency is the number of partitions that are fetched concurrently.
 const fetchConcurrency = 4
 
 var errEmptyBucket = errors.New("has no objects; check the bucket name and the bucket type")
-
-// page is one response of GET /backup.
-type page struct {
-	archive.Header
-	blocks []archive.Block
-}
 
 // writeTo adds the page's blocks to an archive, and marks the archive if the page may miss writes.
 func (p page) writeTo(w *archive.Writer) error {
@@ -43,27 +38,33 @@ func (p page) writeTo(w *archive.Writer) error {
 	return w.AddBlocks(p.blocks...)
 }
 
-// requestPage sends GET /backup with the given query, with retries. If cluster is not empty, the
-// response must come from the cluster with that id.
-func (j *Job) requestPage(ctx context.Context, cluster string, query url.Values) (p page, err error) {
-	err = j.sendWithRetries(ctx, request{method: http.MethodGet, path: "/backup", query: query, timeout: time.Minute, read: func(r io.Reader) (err error) {
-		if p.Header, p.blocks, err = archive.ReadPage(r); err == nil && cluster != "" && p.Cluster != cluster {
-			return errors.New("the response comes from a different cluster than the earlier responses")
-		}
-		return err
-	}})
-	return p, err
-}
-
 // fetchHeader fetches the header of a new backup, which gives the cluster's id and its number of
 // partitions. It sets Progress.Total to that number.
 func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
-	p, err := j.requestPage(ctx, "", url.Values{})
-	if err == nil && (p.Partitions < 1 || p.Partitions > 1<<16) {
-		err = fmt.Errorf("the node reported an invalid number of partitions (%d)", p.Partitions)
+	var p page
+	err := j.retryIfReachable(ctx, func() (err error) {
+		p, err = j.fetchPage(ctx, "", url.Values{})
+		if p.warning != "" && j.Strict {
+			return job.Transient(fmt.Errorf("the backup could miss acknowledged writes: %s", p.warning))
+		}
+		return err
+	})
+	if err != nil {
+		return archive.Header{}, err
 	}
-	j.updateProgress(func(now *Progress) { now.Total = int64(p.Partitions) })
-	return p.Header, err
+	if p.Partitions < 1 || p.Partitions > 1<<16 {
+		return archive.Header{}, fmt.Errorf("the node reported an invalid number of partitions (%d)", p.Partitions)
+	}
+
+	// The node's properties may be outdated, or it cannot read the local writes of a zone.
+	if p.warning != "" {
+		j.Notify(p.warning)
+		j.mayMissWrites.Store(true)
+		p.MayMissWrites = true
+	}
+
+	j.Update(func(now *job.Progress) { now.Total = int64(p.Partitions) })
+	return p.Header, nil
 }
 
 // getPage fetches the page of a partition that follows the position after, from the cluster with
@@ -71,28 +72,35 @@ func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
 //
 // If j.Partial is set and a page fails for RetryFor or reports data loss, this and all later pages
 // are requested with gaps allowed. A short outage therefore still results in a complete backup.
-func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (page, error) {
+func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (p page, err error) {
 	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
 	if j.Strict {
 		query.Set("strict", "true")
-		return j.requestPage(ctx, cluster, query)
 	}
-	if !j.degraded.Load() {
-		p, err := j.requestPage(ctx, cluster, query)
-		_, lost := errors.AsType[dataLossError](err)
-		if _, permanent := errors.AsType[permanentError](err); err == nil || permanent && !lost || ctx.Err() != nil {
-			return p, err
+	acceptsGaps := j.degraded.Load()
+	if acceptsGaps {
+		query.Set("partial", "true")
+	}
+	mayDegrade := j.Partial && !acceptsGaps
+
+	err = j.Retry(ctx, j.RetryFor, func() error {
+		p, err = j.fetchPage(ctx, cluster, query)
+
+		// A partial backup does not wait again for the time that the owners have already been down.
+		if mayDegrade && isUnavailable(err) && (j.degraded.Load() || j.fetchOutageAge(ctx) >= j.RetryFor) {
+			return job.Permanent(err)
 		}
-		if !j.Partial {
-			if _, ok := errors.AsType[unavailableError](err); ok {
-				err = fmt.Errorf("%w\nif you cannot fix this, use --partial to back up the data that can be read", err)
-			}
-			return p, err
-		}
+		return err
+	})
+
+	switch {
+	case mayDegrade && (isUnavailable(err) || errors.Is(err, backup.ErrDataLoss)):
 		j.degraded.Store(true)
+		return j.getPage(ctx, cluster, partition, after, unless)
+	case isUnavailable(err) && !j.Partial && !j.Strict:
+		return p, fmt.Errorf("%w\nif you cannot fix this, use --partial to back up the data that can be read", err)
 	}
-	query.Set("partial", "true")
-	return j.requestPage(ctx, cluster, query)
+	return p, err
 }
 
 // copyPages writes the blocks of p, which is the first page of a partition, and then fetches and
@@ -108,7 +116,8 @@ func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(p
 			j.mayMissWrites.Store(true)
 		}
 		for _, b := range p.blocks {
-			j.updateProgress(func(now *Progress) { now.Objects += int64(b.Count); now.Bytes += int64(len(b.Packed)) })
+			j.Add(Objects, int64(b.Count))
+			j.Add(Bytes, int64(len(b.Packed)))
 		}
 		if err := write(p); err != nil || len(p.Next) == 0 {
 			return gaps, err
@@ -126,13 +135,13 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 	err := concurrent.Each(ctx, count, fetchConcurrency, func(ctx context.Context, p int) error {
 		err := do(ctx, p)
 		if err == nil {
-			j.updateProgress(func(now *Progress) { now.Done++ })
+			j.Update(func(now *job.Progress) { now.Done++ })
 		}
 		return err
 	})
 	// An empty bucket is an error, because a scheduled backup with a mistyped name would otherwise
 	// silently save nothing. If there are gaps, the bucket's objects may be in them.
-	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 && len(j.sortedGaps()) == 0 {
+	if err == nil && j.Bucket != "" && j.Progress().Counts[Objects] == 0 && len(j.sortedGaps()) == 0 {
 		return fmt.Errorf("the bucket %q %w", j.Bucket, errEmptyBucket)
 	}
 	return err
@@ -140,7 +149,7 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 
 // BackupStream writes a backup to out as a single archive. After a failure the archive lacks its
 // end marker, so it cannot be mistaken for a complete backup. After a [*PartialError], the archive
-// is finished but has gaps.
+// is finished but incomplete.
 func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 	h, err := j.fetchHeader(ctx)
 	if err != nil {
@@ -166,24 +175,26 @@ func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	gaps := j.sortedGaps()
-	if err := w.CloseWithGaps(gaps); err != nil {
+	h.Gaps = j.sortedGaps()
+	h.MayMissWrites = j.mayMissWrites.Load()
+	if err := w.CloseWithGaps(h.Gaps); err != nil {
 		return err
 	}
-	j.reportGaps(gaps)
-	j.reportMissedWrites(j.mayMissWrites.Load())
-	return errorForGaps(gaps)
+	return j.conclude(h)
 }
 
 // Backup writes a backup into dir, or resumes the unfinished backup that dir contains. It creates
 // dir but not its parents, and locks dir against other backups. It fails if dir contains a finished
-// backup or unrelated files. After a [*PartialError], the backup is finished but has gaps.
+// backup or unrelated files. After a [*PartialError], the backup is finished but incomplete.
 //
 // If since names the directory of an earlier backup, the files of unchanged partitions are linked
-// or copied from there. A file with a gap is never reused.
+// or copied from there. A file with a gap is never reused. That backup must be of the same cluster.
 func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	h, err := j.fetchHeader(ctx)
 	if err != nil {
+		return err
+	}
+	if since, err = j.checkBase(since, h.Cluster); err != nil {
 		return err
 	}
 	if err := createBackupDir(dir); err != nil {
@@ -199,20 +210,8 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return fmt.Errorf("another backup is writing to %s", dir)
 	}
-	if err := j.prepareDir(d, &h); err != nil {
+	if err := j.prepareDir(d, h); err != nil {
 		return err
-	}
-	if since != "" {
-		if earlier, err := verifyArchive(filepath.Join(since, manifestFile)); err != nil {
-			j.Notify(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
-			since = ""
-		} else if earlier.Cluster != h.Cluster {
-			j.Notify("warning: " + since + " is a backup of another cluster. " +
-				"If this cluster replaces one that lost its data directories, keep that backup and restore it into this cluster")
-		} else if len(earlier.Gaps) > 0 {
-			j.Notify(since + " is a partial backup, so the following partitions will be downloaded again:")
-			j.reportGaps(earlier.Gaps)
-		}
 	}
 	h.Files = make([]uint32, h.Partitions)
 	err = j.eachPartition(ctx, h.Partitions, func(ctx context.Context, p int) (err error) {
@@ -220,8 +219,8 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 		return err
 	})
 	if errors.Is(err, errEmptyBucket) {
-		// Remove the empty files. The next attempt would otherwise reuse them, or reject them as
-		// the backup of another bucket.
+		// Remove the empty files. The next attempt could otherwise reject them as the backup
+		// of another bucket.
 		return errors.Join(err, removeUnfinishedBackup(dir, h.Partitions))
 	}
 	if err != nil {
@@ -232,9 +231,31 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err := finishBackup(d, h); err != nil {
 		return err
 	}
-	j.reportGaps(h.Gaps)
-	j.reportMissedWrites(h.MayMissWrites)
-	return errorForGaps(h.Gaps)
+	return j.conclude(h)
+}
+
+// checkBase returns since if it is the directory of a backup whose files can be reused, and otherwise "".
+func (j *Job) checkBase(since, cluster string) (string, error) {
+	if since == "" {
+		return "", nil
+	}
+
+	earlier, err := verifyArchive(filepath.Join(since, manifestFile))
+	if err != nil {
+		j.Notify(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
+		return "", nil
+	}
+
+	// Nodes that have started without their data directories form an empty cluster, whose backups must not replace the good ones.
+	if earlier.Cluster != cluster {
+		return "", fmt.Errorf("%s is a backup of another cluster, so nothing was saved; if the nodes have started without their data, "+
+			"keep that backup and restore it; if you have moved to a new cluster, omit --since once", since)
+	}
+	if len(earlier.Gaps) > 0 {
+		j.Notify(since + " is a partial backup, so the following partitions will be downloaded again:")
+		j.reportGaps(earlier.Gaps)
+	}
+	return since, nil
 }
 
 // finishBackup writes the manifest, which marks the backup as finished, and removes the marker of
@@ -252,9 +273,8 @@ func finishBackup(d *os.File, h archive.Header) error {
 }
 
 // prepareDir checks that d is empty or contains an unfinished backup of the same cluster and
-// buckets. It marks an empty directory as an unfinished backup. When it resumes a backup, it sets
-// h.Time to the original start time.
-func (j *Job) prepareDir(d *os.File, h *archive.Header) error {
+// buckets. It marks an empty directory as an unfinished backup.
+func (j *Job) prepareDir(d *os.File, h archive.Header) error {
 	names, err := d.Readdirnames(0)
 	if err != nil {
 		return err
@@ -268,7 +288,7 @@ func (j *Job) prepareDir(d *os.File, h *archive.Header) error {
 		return fmt.Errorf("%s already contains a finished backup; back up to a new directory, and add --since %s for an incremental backup",
 			d.Name(), shellword.Quote(d.Name()))
 	case !slices.ContainsFunc(names, isUnrelated):
-		return writeHeaderFile(path, *h)
+		return writeHeaderFile(path, h)
 	case !slices.Contains(names, unfinishedFile):
 		return fmt.Errorf("%s contains files that are not part of a backup; use a new or empty directory", d.Name())
 	}
@@ -279,30 +299,29 @@ func (j *Job) prepareDir(d *os.File, h *archive.Header) error {
 	if unfinished.Cluster != h.Cluster || !bytes.Equal(unfinished.Bucket, h.Bucket) {
 		return fmt.Errorf("%s contains an unfinished backup of another cluster or of different buckets", d.Name())
 	}
-	h.Time = unfinished.Time
-	j.Notify("resuming the backup that was started at " + h.Time.Format(time.RFC3339))
+	j.Notify("resuming the backup that was started at " + unfinished.Time.Format(time.RFC3339))
 	return nil
 }
 
-// savePartition creates the file of partition p in dir, and returns its checksum. It keeps a valid
-// file from an interrupted run, takes the file from since if the partition is unchanged, and
-// otherwise downloads the partition.
+// savePartition creates the file of partition p in dir, and returns its checksum. If the partition is
+// unchanged, it keeps the file of an interrupted run or takes the file from since.
 func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, since string) (checksum uint32, err error) {
-	path, earlier := partitionFile(dir, p), partitionFile(since, p)
-	if file, ok := j.checkReusable(path); ok && (!file.MayMissWrites || !j.Strict) {
-		j.recordReuse(file, file.MayMissWrites)
-		return file.checksum, nil
+	path := partitionFile(dir, p)
+	earlier, digest := path, j.readDigest(path)
+	if digest == "" && since != "" {
+		earlier = partitionFile(since, p)
+		digest = j.readDigest(earlier)
 	}
-	digest := ""
-	if since != "" {
-		j.reportUnusableFile(readArchive(earlier, func(r *archive.Reader) error { digest = r.Header.Digest; return nil }))
-	}
+
 	first, err := j.getPage(ctx, cluster, p, nil, digest)
 	if err == nil && digest != "" && first.Digest == digest {
-		// The file must have the page's mark, because a resumed backup learns of the mark only from the file.
+		// The file must have the page's mark, because it can be restored without its manifest.
 		if file, ok := j.checkReusable(earlier); ok && (file.MayMissWrites || !first.MayMissWrites) {
 			j.recordReuse(file, first.MayMissWrites)
-			return file.checksum, linkOrCopy(earlier, path)
+			if earlier != path {
+				err = linkOrCopy(earlier, path)
+			}
+			return file.checksum, err
 		}
 		first, err = j.getPage(ctx, cluster, p, nil, "")
 	}
@@ -327,6 +346,15 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 	return checksum, err
 }
 
+// readDigest returns the digest in the header of a partition's file, or "" if there is none.
+func (j *Job) readDigest(path string) (digest string) {
+	j.reportUnusableFile(readArchive(path, func(r *archive.Reader) error {
+		digest = r.Header.Digest
+		return nil
+	}))
+	return digest
+}
+
 // checkReusable reports whether the file at path is intact and has no gap.
 func (j *Job) checkReusable(path string) (archiveSummary, bool) {
 	file, err := verifyArchive(path)
@@ -339,7 +367,9 @@ func (j *Job) checkReusable(path string) (archiveSummary, bool) {
 
 // recordReuse adds a reused file to the progress, and marks the backup if the file may miss writes.
 func (j *Job) recordReuse(file archiveSummary, mayMissWrites bool) {
-	j.updateProgress(func(p *Progress) { p.Reused++; p.Objects += file.objects; p.Bytes += file.bytes })
+	j.Add(Reused, 1)
+	j.Add(Objects, file.objects)
+	j.Add(Bytes, file.bytes)
 	if mayMissWrites {
 		j.mayMissWrites.Store(true)
 	}

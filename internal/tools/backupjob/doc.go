@@ -9,4 +9,7 @@
 // A backup is either a single archive or a directory. A directory has one file per partition, and a
 // manifest with their checksums that is written last. Until then, it contains a marker file that
 // lets an interrupted backup resume.
+//
+// Neither job trusts earlier work. A resumed backup keeps a file only if the cluster confirms its
+// digest, and a repeated restore sends every object again for the nodes to compare.
 package backupjob

@@ -10,22 +10,41 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// PartialError means that a job has finished, but that the backup which it wrote or restored has
-// gaps. [Job.Notify] has received the details.
+// PartialError means that a job has finished, but that its result is incomplete. [Job.Notify] has
+// received the details.
 type PartialError struct {
-	Gaps []archive.Gap // at least one
+	Gaps      []archive.Gap // of the backup that the job has written or restored
+	Omissions []string      // a clause for each reason, including the gaps
 }
 
-func (e *PartialError) Error() string {
-	return "the backup is partial: objects may be missing from " + humanize.Plural(len(e.Gaps), "partition")
+func (e *PartialError) Error() string { return strings.Join(e.Omissions, "\n") }
+
+// omit records a reason why the job's result is incomplete.
+func (j *Job) omit(reason string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if !slices.Contains(j.omissions, reason) {
+		j.omissions = append(j.omissions, reason)
+	}
 }
 
-// errorForGaps returns a *PartialError, or nil if there are no gaps.
-func errorForGaps(gaps []archive.Gap) error {
-	if len(gaps) == 0 {
+// conclude returns the result of a job that has finished writing or restoring the backup with the header h. Every path to
+// success ends here.
+func (j *Job) conclude(h archive.Header) error {
+	if len(h.Gaps) > 0 {
+		j.reportGaps(h.Gaps)
+		j.omit("the backup is partial: objects may be missing from " + humanize.Plural(len(h.Gaps), "partition"))
+	}
+	if h.MayMissWrites {
+		j.omit("the backup may miss acknowledged writes and deletes, because too many members could not be read " +
+			"when it was taken; keep the older backups, and back up to a new directory when the cluster is healthy")
+	}
+
+	if len(j.omissions) == 0 {
 		return nil
 	}
-	return &PartialError{gaps}
+	return &PartialError{h.Gaps, j.omissions}
 }
 
 // addGaps records gaps of the backup that is being written.
@@ -58,14 +77,6 @@ func (j *Job) reportGaps(gaps []archive.Gap) {
 			noun = "partitions"
 		}
 		j.Notify(fmt.Sprintf("gap in %s %s: %s", noun, formatRanges(partitions[reason]), reason))
-	}
-}
-
-// reportMissedWrites tells the operator if a backup is marked with archive.Header.MayMissWrites.
-func (j *Job) reportMissedWrites(isMarked bool) {
-	if isMarked {
-		j.Notify("warning: this backup may miss acknowledged writes and deletes, because too many members could not be read " +
-			"when it was taken; keep the older backups, and back up to a new directory when the cluster is healthy")
 	}
 }
 

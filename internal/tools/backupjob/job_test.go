@@ -2,8 +2,10 @@ package backupjob
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 )
@@ -44,23 +47,46 @@ func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
 }
 
-func newJob(to http.RoundTripper) *Job {
-	return &Job{
-		HTTP: &http.Client{Transport: to}, Endpoints: []string{"a"},
-		Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil },
+// newJob returns a job whose requests for pages go to a fake. The fake cluster reports no data loss.
+func newJob(t *testing.T, to http.RoundTripper, endpoints ...string) *Job {
+	asNode := func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/cluster/data-loss" {
+			return &http.Response{StatusCode: http.StatusOK, Header: nodeHeader(nil), ContentLength: 2, Body: io.NopCloser(strings.NewReader("{}"))}, nil
+		}
+
+		response, err := to.RoundTrip(r)
+		if err != nil {
+			return nil, err
+		}
+		response.Header, response.ContentLength = nodeHeader(response.Header), -1
+		return response, nil
 	}
+
+	c, err := client.New(client.Config{HTTPClient: &http.Client{Transport: roundTripper(asNode)}, Endpoints: endpoints})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return &Job{Client: c, Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil }}
+}
+
+// nodeHeader returns h with a field by which the client recognizes a node.
+func nodeHeader(h http.Header) http.Header {
+	marked := http.Header{"X-Cartwheel-Receipt": {""}}
+	maps.Copy(marked, h)
+	return marked
 }
 
 func TestEmptyBucketLeavesNoUnfinishedBackup(t *testing.T) {
 	for _, next := range []string{"mistyped", "right"} {
-		dir, j := t.TempDir(), newJob(&fakeNode{})
+		dir, j := t.TempDir(), newJob(t, &fakeNode{})
 		j.Bucket = "mistyped"
 		if err := j.Backup(t.Context(), dir, ""); err == nil {
 			t.Fatal("the backup of an empty bucket succeeded")
 		}
-		j = newJob(&fakeNode{objects: 1})
+		j = newJob(t, &fakeNode{objects: 1})
 		j.Bucket = next
-		if err := j.Backup(t.Context(), dir, ""); err != nil || j.Progress().Objects != 3 {
+		if err := j.Backup(t.Context(), dir, ""); err != nil || j.Progress().Counts[Objects] != 3 {
 			t.Errorf("then the bucket %s with objects: %+v, %v", next, j.Progress(), err)
 		}
 	}
@@ -68,15 +94,15 @@ func TestEmptyBucketLeavesNoUnfinishedBackup(t *testing.T) {
 
 func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
 	dir, node := t.TempDir(), &fakeNode{objects: 1}
-	if err := newJob(node).Backup(t.Context(), dir, ""); err != nil {
+	if err := newJob(t, node).Backup(t.Context(), dir, ""); err != nil {
 		t.Fatal(err)
 	}
 	restore := func(skip bool, stored string, wantTexts ...string) {
 		t.Helper()
-		j, notes := newJob(node), ""
+		j, notes := newJob(t, node), ""
 		j.SkipDamaged, j.Notify, node.restored = skip, func(text string) { notes += text }, nil
 		err := j.Restore(t.Context(), dir)
-		if got := strings.Join(node.restored, ""); got != stored || err == nil {
+		if got := strings.Join(node.restored, ""); got != stored || err == nil || errors.As(err, new(*PartialError)) != (stored != "") {
 			t.Errorf("skip %t: partitions %q are restored, %v; want %q and an error", skip, got, err, stored)
 		}
 		for _, text := range wantTexts {
@@ -107,12 +133,12 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 func TestFailoverFromUnresponsiveNodeButNotFromSlowNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &fakeNode{objects: 1}
-		j := newJob(roundTripper(func(r *http.Request) (*http.Response, error) {
+		j := newJob(t, roundTripper(func(r *http.Request) (*http.Response, error) {
 			wait := time.Minute
 			if r.URL.Host == "a" {
 				wait = time.Hour
 			} else if r.URL.Path == "/ping" {
-				wait = 0
+				return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 			}
 			select {
 			case <-time.After(wait):
@@ -120,8 +146,7 @@ func TestFailoverFromUnresponsiveNodeButNotFromSlowNode(t *testing.T) {
 			case <-r.Context().Done():
 				return nil, r.Context().Err()
 			}
-		}))
-		j.Endpoints = []string{"a", "b"}
+		}), "a", "b")
 		start := time.Now()
 		if _, err := j.postRestore(t.Context(), archive.Header{Cluster: "c"}); err != nil || time.Since(start) > 90*time.Second {
 			t.Errorf("after %v: %v", time.Since(start), err)

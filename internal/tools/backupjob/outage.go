@@ -2,17 +2,14 @@ package backupjob
 
 import (
 	"context"
-	"encoding/json"
-	"io"
-	"net/http"
 	"slices"
 	"time"
 
 	"cartwheel/client"
 )
 
-// fetchOutageAge returns for how long all the members that are down have been down, according to the node that last
-// responded. It returns 0 if that is unknown, or if another problem, which may soon pass, can keep an owner from being read.
+// fetchOutageAge returns for how long all the members that are down have been down, according to one
+// node. It returns 0 if that is unknown, or if another problem, which may soon pass, can keep an owner from being read.
 // An outage that the node reports as lasting counts as RetryFor.
 // Concurrent calls also return 0, because one page is enough to make the whole job accept gaps.
 func (j *Job) fetchOutageAge(ctx context.Context) time.Duration {
@@ -28,11 +25,7 @@ func (j *Job) fetchOutageAge(ctx context.Context) time.Duration {
 			} `json:"findings"`
 		} `json:"verdict"`
 	}
-	err := j.sendWithWatchdog(ctx, j.Endpoints[j.lastEndpoint.Load()], request{
-		method: http.MethodGet, path: "/cluster", timeout: pingTimeout,
-		read: func(r io.Reader) error { return json.NewDecoder(r).Decode(&status) },
-	})
-	if err != nil {
+	if err := j.Client.GetJSON(ctx, "/cluster", nil, &status); err != nil {
 		return 0
 	}
 	var ages []time.Duration

@@ -3,6 +3,7 @@ package backupjob
 import (
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -10,15 +11,15 @@ import (
 	"time"
 )
 
-// overloadedNode refuses all paths but /served until the end of its overload.
+// overloadedNode refuses all buckets but "served" until the end of its overload.
 type overloadedNode struct {
 	end      time.Time
 	refusals int
 }
 
 func (n *overloadedNode) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Path == "/served" || time.Now().After(n.end) {
-		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	if r.URL.Query().Get("bucket") == "served" || time.Now().After(n.end) {
+		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}"))}, nil
 	}
 
 	n.refusals++
@@ -29,19 +30,21 @@ func (n *overloadedNode) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestJobOutlastsAnOverloadWhileItMakesProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &overloadedNode{end: time.Now().Add(time.Minute)}
-		j := newJob(node)
+		j := newJob(t, node)
 		j.RetryFor = 10 * time.Second
-		send := func(path string) {
-			r := request{method: http.MethodPost, path: path, timeout: time.Minute, read: func(io.Reader) error { return nil }}
-			if err := j.sendWithRetries(t.Context(), r); err != nil {
-				t.Errorf("%s: %v", path, err)
+		send := func(bucket string) {
+			err := j.Retry(t.Context(), j.RetryFor, func() error {
+				return j.Client.RestorePage(t.Context(), url.Values{"bucket": {bucket}}, nil, new(any))
+			})
+			if err != nil {
+				t.Errorf("%s: %v", bucket, err)
 			}
 		}
 
 		var refused sync.WaitGroup
-		refused.Go(func() { send("/refused") })
+		refused.Go(func() { send("refused") })
 		for ; time.Now().Before(node.end); time.Sleep(time.Second) {
-			send("/served")
+			send("served")
 		}
 		refused.Wait()
 
@@ -53,7 +56,7 @@ func TestJobOutlastsAnOverloadWhileItMakesProgress(t *testing.T) {
 
 func TestLastingOverloadIsNoReasonForAPartialBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := newJob(&overloadedNode{end: time.Now().Add(time.Minute)})
+		j := newJob(t, &overloadedNode{end: time.Now().Add(time.Minute)})
 		j.RetryFor = 10 * time.Second
 
 		_, err := j.getPage(t.Context(), "c", 0, nil, "")

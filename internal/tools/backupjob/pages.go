@@ -2,16 +2,15 @@ package backupjob
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"cartwheel/internal/base/watermark"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/tools/job"
 )
 
 // A restore starts with one block in each page. The number doubles after a quick request and halves
@@ -21,6 +20,9 @@ const (
 	slowPageTime  = 30 * time.Second
 )
 
+// slowResponseTime is the time without any response after which the progress of a throttled restore says that it waits.
+const slowResponseTime = 10 * time.Second
+
 // fullPagesInFlight limits the memory of a restore, here and on the nodes.
 const fullPagesInFlight = 4
 
@@ -29,6 +31,7 @@ const fullPagesInFlight = 4
 type pageSender struct {
 	job      *Job
 	header   archive.Header
+	cluster  string // the id of the cluster that has restored the properties
 	ctx      context.Context
 	requests *errgroup.Group
 	filter   blockFilter
@@ -38,21 +41,14 @@ type pageSender struct {
 	maxBlocks   atomic.Int64        // for the next page
 	maxBytes    atomic.Uint64       // for the next page, as the latest response has asked
 
-	page archive.Page
-	// A position is a number of the backup's objects, including those that the filter removes.
-	pageStart, position int64
-	finished            *watermark.Tracker[int64]
-
-	warnOfDeletes func()
+	page    archive.Page
+	objects int64       // the objects of that page, including those that the filter has removed
+	waiting *time.Timer // fires after slowResponseTime
 }
 
-// newPageSender returns a sender whose first block has the position start. first is the report on
-// the backup's header h.
-func (j *Job) newPageSender(ctx context.Context, h archive.Header, first backup.Report, start int64) *pageSender {
-	s := &pageSender{
-		job: j, header: blockHeader(h), filter: j.newPrefixFilter(),
-		pageStart: start, position: start, finished: watermark.New(start),
-	}
+// newPageSender returns a sender for a backup with the header h. first is the report on that header.
+func (j *Job) newPageSender(ctx context.Context, h archive.Header, first backup.Report) *pageSender {
+	s := &pageSender{job: j, header: blockHeader(h), cluster: first.Cluster, filter: j.newPrefixFilter()}
 
 	s.requests, s.ctx = errgroup.WithContext(ctx)
 	s.requests.SetLimit(4)
@@ -64,9 +60,10 @@ func (j *Job) newPageSender(ctx context.Context, h archive.Header, first backup.
 	s.memoryBytes = fullPagesInFlight * int64(min(first.MaxPageBytes, archive.MaxPageBytes))
 	s.memory = semaphore.NewWeighted(s.memoryBytes)
 
-	s.warnOfDeletes = sync.OnceFunc(func() {
-		j.Notify("the backup lacks the tombstones of some deletes that this cluster has not seen, so those keys stay, and a counter that " +
-			"was created again also keeps its old value; for the exact state of the backup, restore into a new cluster")
+	s.waiting = time.AfterFunc(slowResponseTime, func() {
+		if !j.Fast && !j.DryRun {
+			j.setPhase("waiting; repair may be paused or throttled")
+		}
 	})
 	return s
 }
@@ -90,7 +87,7 @@ func (s *pageSender) add(b archive.Block) error {
 		}
 		s.page.Add(selected, 0)
 	}
-	s.position += int64(b.Count)
+	s.objects += int64(b.Count)
 
 	isFull := int64(len(s.page.Blocks)) >= s.maxBlocks.Load()
 	if isFull || len(s.page.Blocks) == 0 {
@@ -102,13 +99,11 @@ func (s *pageSender) add(b archive.Block) error {
 // flush starts to restore the current page, which may be empty. It blocks while too many pages are
 // in flight.
 func (s *pageSender) flush() error {
-	page, objects := s.page, s.position-s.pageStart
-	s.page, s.pageStart = archive.Page{}, s.position
-	finish := s.finished.Add(s.position)
+	page, objects := s.page, s.objects
+	s.page, s.objects = archive.Page{}, 0
 
 	weight := min(int64(page.Bytes), s.memoryBytes)
 	if err := s.memory.Acquire(s.ctx, weight); err != nil {
-		finish(false)
 		return err
 	}
 
@@ -116,9 +111,8 @@ func (s *pageSender) flush() error {
 		defer s.memory.Release(weight)
 		err := s.restorePage(page.Blocks)
 		if err == nil {
-			s.job.updateProgress(func(p *Progress) { p.Done += objects })
+			s.job.Update(func(p *job.Progress) { p.Done += objects })
 		}
-		finish(err == nil)
 		return err
 	})
 	return s.ctx.Err()
@@ -129,8 +123,9 @@ func (s *pageSender) flush() error {
 func (s *pageSender) restorePage(blocks []archive.Block) error {
 	if len(blocks) > 1 {
 		start := time.Now()
-		report, err := s.job.postRestoreWith(s.ctx, restoreMode{triesOnce: true}, s.header, blocks...)
+		report, err := s.job.sendPage(s.ctx, s.header, blocks...)
 		if err == nil {
+			s.job.NoteServed()
 			return s.recordReport(report, time.Since(start))
 		}
 		s.maxBlocks.Store(1)
@@ -152,6 +147,12 @@ func (s *pageSender) restorePage(blocks []archive.Block) error {
 
 // recordReport handles the response to a request that has taken the given time.
 func (s *pageSender) recordReport(report backup.Report, took time.Duration) error {
+	if report.Cluster != s.cluster {
+		return errOtherCluster
+	}
+
+	s.waiting.Reset(slowResponseTime)
+	s.job.setPhase("")
 	s.maxBytes.Store(min(report.MaxPageBytes, archive.MaxPageBytes))
 
 	switch blocks := s.maxBlocks.Load(); {
@@ -162,13 +163,16 @@ func (s *pageSender) recordReport(report backup.Report, took time.Duration) erro
 	}
 
 	if report.MissesDeletes {
-		s.warnOfDeletes()
+		s.job.omit("the backup lacks the tombstones of some deletes that this cluster may not have seen, so those keys stay, and a counter " +
+			"that was created again also keeps its old value; for the exact state of the backup, restore into a new cluster")
 	}
 	return s.job.recordReport(report)
 }
 
 // wait sends the last page, waits for all requests, and returns the first error.
 func (s *pageSender) wait() error {
+	defer s.waiting.Stop()
+
 	flushErr := s.flush()
 	if err := s.requests.Wait(); err != nil {
 		return err

@@ -16,14 +16,6 @@ func (j *Job) newPrefixFilter() blockFilter {
 	if j.Prefix == "" {
 		return keepAll
 	}
-	return j.newSelectionFilter()
-}
-
-// newSelectionFilter is like newPrefixFilter, but also applies j.Bucket if there is no prefix.
-func (j *Job) newSelectionFilter() blockFilter {
-	if j.Bucket == "" {
-		return keepAll
-	}
 
 	var codec archive.Codec
 	namePrefix := archive.NamePrefix(j.Type, j.Bucket, j.Prefix)

@@ -1,11 +1,16 @@
 package backupjob
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +18,61 @@ import (
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 )
+
+const savedBlocks = 40
+
+// numberedBlocks returns savedBlocks different blocks with one key each.
+func numberedBlocks() (blocks []archive.Block) {
+	const zstdHeaderFor1000Bytes = "\x28\xb5\x2f\xfd\xa0\xe8\x03\x00\x00"
+	for i := range savedBlocks {
+		blocks = append(blocks, archive.Block{Count: 1, Packed: fmt.Append([]byte(zstdHeaderFor1000Bytes), "block ", i)})
+	}
+	return blocks
+}
+
+// fakeTarget remembers the blocks that it has restored.
+type fakeTarget struct {
+	cluster     string
+	hasDeleted  bool // the keys that the node lacks have tombstones, so a restore revives them
+	failAfter   int  // if positive, the node rejects every page once it has this many blocks
+	mu          sync.Mutex
+	has         map[string]bool
+	largestPage int // in blocks
+}
+
+func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
+	time.Sleep(time.Millisecond) // In simulated time, earlier requests then finish first.
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, page, err := archive.ReadRestorePage(r.Body)
+	if err != nil || n.failAfter > 0 && len(n.has) >= n.failAfter {
+		return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, err
+	}
+
+	report := backup.Report{Counts: map[backup.Outcome]int64{}, Cluster: n.cluster, MaxPageBytes: archive.MaxPageBytes}
+	report.Keys = map[backup.Outcome][]string{}
+	n.largestPage = max(n.largestPage, len(page.Blocks))
+
+	for _, b := range page.Blocks {
+		outcome := backup.Restored
+		if n.hasDeleted {
+			outcome = backup.Revived
+		}
+		if n.has[string(b.Packed)] {
+			outcome = backup.Unchanged
+		}
+		report.Counts[outcome]++
+		if outcome == backup.Revived {
+			report.Keys[outcome] = append(report.Keys[outcome], "/buckets/b/keys/k")
+		}
+
+		n.has[string(b.Packed)] = true
+	}
+
+	body, err := json.Marshal(report)
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
+}
 
 const (
 	savedFiles    = 4
@@ -30,10 +90,10 @@ func writeArchive(t *testing.T, path string, h archive.Header, blocks ...archive
 	}
 }
 
-// writeBackupDir writes the blocks of writeLongBackup as a directory with several partitions.
+// writeBackupDir writes the numbered blocks as a directory with several partitions.
 func writeBackupDir(t *testing.T) (dir string) {
 	dir = t.TempDir()
-	manifest := archive.Header{Cluster: "source", Partitions: savedFiles}
+	manifest := archive.Header{Cluster: "source", Partitions: savedFiles, Time: time.Unix(1, 0)}
 
 	for p := range savedFiles {
 		path := partitionFile(dir, p)
@@ -50,138 +110,36 @@ func writeBackupDir(t *testing.T) (dir string) {
 	return dir
 }
 
-// interruptedRestore is a restore of a directory that has finished half of the blocks.
-type interruptedRestore struct {
-	*Job
-	target            *fakeTarget
-	dir, positionPath string
-}
-
-func withInterruptedRestore(t *testing.T, test func(*testing.T, interruptedRestore)) {
-	synctest.Test(t, func(t *testing.T) {
-		r := interruptedRestore{target: &fakeTarget{cluster: "c", has: map[string]bool{}}, dir: writeBackupDir(t)}
-		for _, b := range numberedBlocks()[:savedBlocks/2] {
-			r.target.has[string(b.Packed)] = true
-		}
-
-		r.Job = newJob(r.target)
-		r.StateDir = t.TempDir()
-		r.positionPath = saveHalfwayPosition(t, r.Job, filepath.Join(r.dir, manifestFile), r.target.cluster)
-		test(t, r)
-	})
-}
-
-// expectSent restores the backup, and checks how many blocks that has taken.
-func (r interruptedRestore) expectSent(t *testing.T, blocks int) {
-	t.Helper()
-	err := r.Restore(t.Context(), r.dir)
-	if err != nil || r.target.sentBlocks != blocks || len(r.target.has) != savedBlocks {
-		t.Errorf("%d blocks were sent, want %d; the cluster has %d, and the error is %v", r.target.sentBlocks, blocks, len(r.target.has), err)
-	}
-}
-
-func TestRepeatedRestoreSamplesEveryFinishedFile(t *testing.T) {
-	withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) { r.expectSent(t, savedBlocks/2) })
-
-	for lostFile := range savedFiles / 2 {
-		withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-			delete(r.target.has, string(numberedBlocks()[lostFile*blocksPerFile].Packed))
-			r.expectSent(t, savedBlocks)
-		})
-	}
-}
-
-func TestInvalidPositionSkipsNothing(t *testing.T) {
-	for _, text := range []string{"", "20x", "-1", fmt.Sprint(savedBlocks + 1)} {
-		withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-			for _, b := range numberedBlocks()[:savedBlocks-1] { // No sample is missing.
-				r.target.has[string(b.Packed)] = true
-			}
-			if err := os.WriteFile(r.positionPath, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-
-			r.expectSent(t, savedBlocks)
-			if done := r.Progress().Done; done != savedBlocks {
-				t.Errorf("after the position %q, %d objects count as done", text, done)
-			}
-		})
-	}
-}
-
-// A position of a dry run would make the real restore skip objects.
-func TestDryRunNeitherUsesNorChangesThePosition(t *testing.T) {
-	withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-		r.DryRun = true
-		if err := r.Restore(t.Context(), r.dir); err != nil || r.Progress().Objects != savedBlocks {
-			t.Errorf("the dry run has reported %d objects: %v", r.Progress().Objects, err)
-		}
-
-		if text, err := os.ReadFile(r.positionPath); string(text) != fmt.Sprint(savedBlocks/2) {
-			t.Errorf("the position is %q: %v", text, err)
-		}
-	})
-}
-
-type roundTripFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
-func TestPositionIsNotTrustedWithoutItsSample(t *testing.T) {
-	withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-		r.HTTP.Transport = roundTripFunc(func(request *http.Request) (*http.Response, error) {
-			if request.URL.Query().Get("dry_run") == "true" {
-				return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, nil
-			}
-			return r.target.RoundTrip(request)
-		})
-
-		if err := r.Restore(t.Context(), r.dir); err == nil || r.target.sentBlocks > 0 {
-			t.Errorf("%d blocks were sent, and the error is %v", r.target.sentBlocks, err)
-		}
-	})
-}
-
-// A killed restore has no chance to save its position at the end.
-func TestPositionIsSavedDuringARestore(t *testing.T) {
-	withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-		var latest []byte
-		r.HTTP.Transport = roundTripFunc(func(request *http.Request) (*http.Response, error) {
-			time.Sleep(2 * saveInterval)
-
-			r.target.mu.Lock()
-			text, err := os.ReadFile(r.positionPath)
-			latest = text
-			r.target.mu.Unlock()
+func TestRestoreFailsIfTheWorldChangesAfterItsStart(t *testing.T) {
+	for want, change := range map[string]func(lastFile string, target *fakeTarget) error{
+		"truncated": func(lastFile string, _ *fakeTarget) error {
+			info, err := os.Stat(lastFile)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			return r.target.RoundTrip(request)
-		})
-
-		if err := r.Restore(t.Context(), r.dir); err != nil || string(latest) == fmt.Sprint(savedBlocks/2) {
-			t.Errorf("the last request saw the position %s, and the error is %v", latest, err)
-		}
-	})
-}
-
-func TestRestoreFailsIfAFileIsDamagedAfterItsVerification(t *testing.T) {
-	withInterruptedRestore(t, func(t *testing.T, r interruptedRestore) {
-		path := partitionFile(r.dir, savedFiles-1)
-		r.Notify = func(string) {
-			info, err := os.Stat(path)
-			if err == nil {
-				err = os.Truncate(path, info.Size()-1)
-			}
-			if err != nil {
+			return os.Truncate(lastFile, info.Size()-1)
+		},
+		"replaced": func(lastFile string, _ *fakeTarget) error {
+			writeArchive(t, lastFile, archive.Header{Cluster: "source"})
+			return nil
+		},
+		"different cluster": func(_ string, target *fakeTarget) error {
+			target.cluster = "other"
+			return nil
+		},
+	} {
+		dir, target := writeBackupDir(t), &fakeTarget{cluster: "c", has: map[string]bool{}}
+		j := newJob(t, target)
+		j.Notify = func(string) {
+			if err := change(partitionFile(dir, savedFiles-1), target); err != nil {
 				t.Error(err)
 			}
 		}
 
-		if err := r.Restore(t.Context(), r.dir); err == nil {
-			t.Error("the restore has succeeded")
+		if err := j.Restore(t.Context(), dir); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
-	})
+	}
 }
 
 // All blocks have been read when the last request fails, so only that request can report the failure.
@@ -196,7 +154,7 @@ func TestRestoreFailsIfItsLastPageFails(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "backup.cwb")
 			writeArchive(t, path, archive.Header{Cluster: "source"}, numberedBlocks()[:2]...)
 			target := &fakeTarget{hasDeleted: true, has: map[string]bool{}}
-			j := newJob(target)
+			j := newJob(t, target)
 			fail(target, j)
 
 			if err := j.Restore(t.Context(), path); err == nil {
@@ -217,7 +175,7 @@ func TestBlockWithAnotherReapEpochStartsANewPage(t *testing.T) {
 		writeArchive(t, path, archive.Header{Cluster: "source"}, blocks...)
 
 		target := &fakeTarget{has: map[string]bool{}}
-		err := newJob(target).Restore(t.Context(), path)
+		err := newJob(t, target).Restore(t.Context(), path)
 		if err != nil || len(target.has) != savedBlocks || target.largestPage != 3 {
 			t.Errorf("the cluster has got %d blocks in pages of up to %d: %v", len(target.has), target.largestPage, err)
 		}

@@ -22,7 +22,7 @@ func serveOnePartition(*http.Request) (*http.Response, error) {
 
 func TestSyncOrderOfABackup(t *testing.T) {
 	synctrace.Check(t, func(t *testing.T, dir string) func() error {
-		j := newJob(roundTripper(serveOnePartition))
+		j := newJob(t, roundTripper(serveOnePartition))
 		return func() error { return j.Backup(t.Context(), dir+"/b/", "") }
 	}, `
 		mkdir b
@@ -52,7 +52,7 @@ func TestBackupFinishesWhereDirectoriesCannotBeSynced(t *testing.T) {
 		}))
 
 		for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "new")} {
-			err := newJob(roundTripper(serveOnePartition)).Backup(t.Context(), dir, "")
+			err := newJob(t, roundTripper(serveOnePartition)).Backup(t.Context(), dir, "")
 			if (err == nil) != isFinished || IsBackupDir(dir) != isFinished {
 				t.Errorf("%v in %s: got %v", errno, dir, err)
 			}

@@ -2,6 +2,7 @@ package backupjob
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -30,7 +31,7 @@ func markUnchanged(*http.Request) (*http.Response, error) {
 
 func TestBackupRecordsThatItMayMissWrites(t *testing.T) {
 	ctx, dir, healthy := t.Context(), t.TempDir(), twoPageCluster(time.Time{})
-	next := t.TempDir()
+	complete, next := t.TempDir(), t.TempDir()
 	var stream bytes.Buffer
 	resume := func(j *Job) error {
 		if err := os.Rename(filepath.Join(dir, manifestFile), filepath.Join(dir, unfinishedFile)); err != nil {
@@ -40,10 +41,10 @@ func TestBackupRecordsThatItMayMissWrites(t *testing.T) {
 	}
 
 	for _, step := range []struct {
-		name    string
-		cluster roundTripper
-		run     func(*Job) error
-		warns   bool
+		name     string
+		cluster  roundTripper
+		run      func(*Job) error
+		isMarked bool
 	}{
 		{"stream", markSecondPage, func(j *Job) error { return j.BackupStream(ctx, &stream) }, true},
 		{"restore of the stream", healthy, func(j *Job) error { return j.RestoreStream(ctx, &stream) }, true},
@@ -52,16 +53,40 @@ func TestBackupRecordsThatItMayMissWrites(t *testing.T) {
 		{"restore of one file", healthy, func(j *Job) error { return j.Restore(ctx, partitionFile(dir, 0)) }, true},
 		{"incremental backup", healthy, func(j *Job) error { return j.Backup(ctx, t.TempDir(), dir) }, false},
 		{"incremental backup in the same outage", markUnchanged, func(j *Job) error { return j.Backup(ctx, t.TempDir(), dir) }, true},
-		{"resumed backup", healthy, resume, true},
-		{"resumed strict backup", healthy, func(j *Job) error { j.Strict = true; return resume(j) }, false},
-		{"restore of the new file", healthy, func(j *Job) error { return j.Restore(ctx, partitionFile(dir, 0)) }, false},
-		{"incremental backup in a new outage", markUnchanged, func(j *Job) error { return j.Backup(ctx, next, dir) }, true},
+		{"resumed backup in the same outage", markUnchanged, resume, true},
+		{"resumed backup", healthy, resume, false},
+		{"restore of the resumed backup", healthy, func(j *Job) error { return j.Restore(ctx, dir) }, false},
+		{"complete backup", healthy, func(j *Job) error { return j.Backup(ctx, complete, "") }, false},
+		{"incremental backup in a new outage", markUnchanged, func(j *Job) error { return j.Backup(ctx, next, complete) }, true},
 		{"restore of its file", healthy, func(j *Job) error { return j.Restore(ctx, partitionFile(next, 0)) }, true},
 	} {
-		j, notes := newJob(step.cluster), ""
-		j.Notify = func(text string) { notes += text }
-		if err := step.run(j); err != nil || strings.Contains(notes, "may miss") != step.warns {
-			t.Fatalf("%s: got the notes %q and the error %v", step.name, notes, err)
+		err := step.run(newJob(t, step.cluster))
+		partial, isPartial := errors.AsType[*PartialError](err)
+		if isMarked := isPartial && strings.Contains(partial.Error(), "may miss"); isMarked != step.isMarked || err != nil && !isMarked {
+			t.Fatalf("%s: got the error %v", step.name, err)
+		}
+	}
+}
+
+// A node warns of its header if it has no majority, or cannot read the local writes of a zone.
+func TestWarningAboutTheHeaderMakesABackupIncomplete(t *testing.T) {
+	warn := func(r *http.Request) (*http.Response, error) {
+		response, err := serveOnePartition(r)
+		response.Header = http.Header{"X-Cartwheel-Warning": {"Too few members of a zone are up."}}
+		return response, err
+	}
+
+	for _, isStrict := range []bool{false, true} {
+		j, dir := newJob(t, roundTripper(warn)), t.TempDir()
+		j.Strict = isStrict
+		err := j.Backup(t.Context(), dir, "")
+
+		isPartial := errors.As(err, new(*PartialError))
+		if err == nil || isPartial == isStrict || IsBackupDir(dir) == isStrict {
+			t.Errorf("strict %t: the error is %v, and a manifest exists: %t", isStrict, err, IsBackupDir(dir))
+		}
+		if manifest, _ := verifyArchive(filepath.Join(dir, manifestFile)); manifest.MayMissWrites == isStrict {
+			t.Errorf("strict %t: the manifest is %+v", isStrict, manifest)
 		}
 	}
 }

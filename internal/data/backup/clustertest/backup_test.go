@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/tools/backupjob"
 	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -114,7 +115,7 @@ func TestBackupMergesReplicasAndRestoresToOtherCluster(t *testing.T) {
 		first := env.StartCluster(1)[0]
 		first.Want(204, "POST", "/cluster/change/throttle", `{"objects_per_second":500}`)
 		second, j := env.StartJoiner("n2", 2), first.BackupJob()
-		if err := j.RestoreStream(t.Context(), &file); err != nil || j.Progress().Objects != 3305 {
+		if err := j.RestoreStream(t.Context(), &file); err != nil || j.Progress().Counts[backupjob.Objects] != 3305 {
 			t.Fatal(j.Progress(), err)
 		}
 		env.AwaitSettled(first, second)
@@ -133,7 +134,7 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		m.Put("before", "v")
 		nodes[2].Stop()
 		m.Put("meanwhile", "v")
-		if _, got := m.BackUp("two", ""); got.Objects != 2 {
+		if _, got := m.BackUp("two", ""); got.Objects != 2 || got.MayMissWrites {
 			t.Errorf("with one node down: %+v", got)
 		}
 		nodes[2] = env.Start(nodes[2].Config)
@@ -296,8 +297,8 @@ func TestRestoreReportsSkippedProperties(t *testing.T) {
 		m.Put("k", "later")
 		j, notes := m.BackupJob(), ""
 		j.Revive, j.Notify = true, func(text string) { notes += text + "\n" }
-		nodetest.Must(t, j.Restore(t.Context(), saved))
-		if b := m.Props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || j.Progress().Counts[backup.Rewritten] != 1 ||
+		nodetest.WantErrorWith(t, j.Restore(t.Context(), saved), "properties are not in force")
+		if b := m.Props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || nodetest.Outcomes(j)[backup.Rewritten] != 1 ||
 			!strings.Contains(notes, "except allow_mult false, ttl 60") || !strings.Contains(notes, "the backup has ttl 60") {
 			t.Errorf("the bucket in use has %+v; %v:\n%s", b, j.Progress().Counts, notes)
 		}
@@ -341,7 +342,7 @@ func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
 		nodes[0].Want(204, "PUT", "/buckets/7/keys/k", "value", nodetest.AsText...)
 		nodes[0].Props.SetTable(newTable())
 		writes.Store(0)
-		restored, err := propsync.BackupProperties{Service: nodes[0].PropSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
+		restored, _, err := propsync.BackupProperties{Service: nodes[0].PropSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
 		if err != nil || len(restored) != len(changes) || writes.Load() > 3 {
 			t.Errorf("restored %d of %d entries in %d writes: %v", len(restored), len(changes), writes.Load(), err)
 		}
@@ -355,7 +356,7 @@ func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
 }
 
 // A single node that has lost its whole directory forms a new cluster, and only its backups still know the old one.
-func TestIncrementalBackupWarnsOfBaseFromOtherCluster(t *testing.T) {
+func TestIncrementalBackupRefusesABaseFromOtherCluster(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(1)
 		nodes[0].Put("k", "v")
@@ -364,11 +365,11 @@ func TestIncrementalBackupWarnsOfBaseFromOtherCluster(t *testing.T) {
 		nodetest.Must(t, os.RemoveAll(nodes[0].Config.DataDir))
 		env.Restart(nodes, 0)
 		env.AwaitSettled(nodes...)
-		j, notes := nodes[0].BackupJob(), ""
-		j.Notify = func(text string) { notes += text }
-		nodetest.Must(t, j.Backup(t.Context(), filepath.Join(env.Dir, "later"), earlier))
-		if !strings.Contains(notes, "is a backup of another cluster") {
-			t.Errorf("the backup notes %q", notes)
+
+		later := filepath.Join(env.Dir, "later")
+		nodetest.WantErrorWith(t, nodes[0].BackupJob().Backup(t.Context(), later, earlier), "is a backup of another cluster")
+		if _, err := os.Stat(later); !os.IsNotExist(err) {
+			t.Errorf("the refused backup has left its directory: %v", err)
 		}
 	})
 }

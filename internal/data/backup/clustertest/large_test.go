@@ -58,12 +58,11 @@ func TestRestoreIntoEmptyRangesKeepsEveryRule(t *testing.T) {
 		storeTombstone(env, deleted, nodes...)
 		m.Put(written, "new")
 
-		j := m.BackupJob()
-		counter := &countingTransport{RoundTripper: j.HTTP.Transport}
-		j.HTTP = &http.Client{Transport: counter}
-		nodetest.Must(t, j.RestoreStream(t.Context(), backupOf(t, keys)))
+		counter := &countingTransport{RoundTripper: env.HTTP.Transport}
+		j := nodetest.NewBackupJob(t, &http.Client{Transport: counter}, m.Self().HTTP)
+		nodetest.WantErrorWith(t, j.RestoreStream(t.Context(), backupOf(t, keys)), "--revive")
 
-		if p := j.Progress(); p.Done != keys || p.Counts[backup.Restored] != keys-1 || p.Counts[backup.Deleted] != 1 {
+		if p, counts := j.Progress(), nodetest.Outcomes(j); p.Done != keys || counts[backup.Restored] != keys-1 || counts[backup.Deleted] != 1 {
 			t.Errorf("the progress is %+v", p)
 		}
 		if n := counter.requests.Load(); n > 15 {
@@ -161,8 +160,8 @@ func TestRestoreSeesADeletedKeyAtTheEndsOfARange(t *testing.T) {
 			storeTombstone(env, numberedName(deleted), m)
 
 			j := m.BackupJob()
-			nodetest.Must(t, j.RestoreStream(t.Context(), backupOf(t, keys)))
-			if counts := j.Progress().Counts; counts[backup.Deleted] != 1 {
+			nodetest.WantErrorWith(t, j.RestoreStream(t.Context(), backupOf(t, keys)), "--revive")
+			if counts := nodetest.Outcomes(j); counts[backup.Deleted] != 1 {
 				t.Errorf("with key %d deleted, the outcomes are %v", deleted, counts)
 			}
 		})

@@ -18,10 +18,9 @@ func TestRestoreWarnsOfDeletesThatItCannotRepeat(t *testing.T) {
 		env.AwaitReaped(nodes, "k0")
 		dir, _ := nodes[0].BackUp("newer", "")
 		isWarned := func() bool {
-			j, notes := nodes[0].BackupJob(), ""
-			j.Notify = func(text string) { notes += text }
-			nodetest.Must(t, j.Restore(t.Context(), dir))
-			return strings.Contains(notes, "restore into a new cluster")
+			err := nodes[0].BackupJob().Restore(t.Context(), dir)
+			nodetest.Must(t, nodetest.UnlessFinished(err))
+			return err != nil && strings.Contains(err.Error(), "restore into a new cluster")
 		}
 		if isWarned() {
 			t.Error("the restore warned although the cluster has seen the delete")

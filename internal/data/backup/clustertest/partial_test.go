@@ -88,8 +88,8 @@ func TestPartialBackup(t *testing.T) {
 		j := newJob(false)
 		nodetest.Must(t, j.Backup(t.Context(), dir("after"), dir("partial")))
 		wantNamed("--since")
-		if j.Progress().Reused != 16-len(want) {
-			t.Errorf("%d files were reused, and %d of 16 had gaps", j.Progress().Reused, len(want))
+		if reused := j.Progress().Counts[backupjob.Reused]; int(reused) != 16-len(want) {
+			t.Errorf("%d files were reused, and %d of 16 had gaps", reused, len(want))
 		}
 		for name, format := range map[string]int{"before": 1, "partial": 2, "after": 1} {
 			manifest, err := os.ReadFile(dir(name) + "/manifest.cwb")

@@ -68,9 +68,13 @@ func TestRestoreOfAPrefixUndoesOneDrop(t *testing.T) {
 				j := prefixJob(m, typ, "app/")
 				j.Revive = step.revive
 				j.DryRun = step.dryRun
-				nodetest.Must(t, j.Restore(t.Context(), dir))
+				err := j.Restore(t.Context(), dir)
+				nodetest.Must(t, nodetest.UnlessFinished(err))
+				if hasLeftOutKeys := strings.Contains(fmt.Sprint(err), "--revive"); hasLeftOutKeys == step.revive {
+					t.Errorf("in the type %s, the step %+v returns %v", typ, step, err)
+				}
 
-				if p := j.Progress(); fmt.Sprint(p.Counts) != step.counts || p.Done != p.Total {
+				if p := j.Progress(); fmt.Sprint(nodetest.Outcomes(j)) != step.counts || p.Done != p.Total {
 					t.Errorf("in the type %s, the step %+v ends with %+v", typ, step, p)
 				}
 				nodetest.WantContains(t, m.Want(200, "GET", bucket+"/keys", ""), step.keys)

@@ -80,7 +80,7 @@ func wantListed(t *testing.T, m *nodetest.Node, path string, dryRun bool, want m
 	j, got := m.BackupJob(), map[string]backup.Outcome{}
 	j.DryRun, j.Notify = dryRun, func(text string) { notes += text + "\n" }
 	j.OnKey = func(o backup.Outcome, key string) error { got[key] = o; return nil }
-	if err := j.Restore(t.Context(), path); err != nil || !maps.Equal(got, want) {
+	if err := j.Restore(t.Context(), path); err == nil || nodetest.UnlessFinished(err) != nil || !maps.Equal(got, want) {
 		t.Errorf("the restore of %s listed %v and returned %v; want %v", filepath.Base(path), got, err, want)
 	}
 	return notes

@@ -31,7 +31,9 @@ func TestRestoreAdaptsQuorumsToAClusterWithoutZones(t *testing.T) {
 			for _, dryRun := range []bool{true, false} {
 				j, notes := spare.BackupJob(), ""
 				j.DryRun, j.Notify = dryRun, func(text string) { notes += text + "\n" }
-				nodetest.Must(t, j.Restore(t.Context(), dir))
+				if err := j.Restore(t.Context(), dir); nodetest.UnlessFinished(err) != nil || (err != nil) != (zone == "") {
+					t.Errorf("zone %q, dry run %v: the restore returns %v", zone, dryRun, err)
+				}
 				if isExplained := strings.Count(notes, "quorum replaces r=local_quorum, w=each_quorum") == len(buckets); isExplained != (zone == "") {
 					t.Errorf("zone %q, dry run %v: the messages are %q", zone, dryRun, notes)
 				}

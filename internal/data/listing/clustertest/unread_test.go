@@ -72,7 +72,8 @@ func TestWriteOnUnreachableNodesIsMissedWithAWarning(t *testing.T) {
 			j.Bucket = "b"
 			return j.Backup(t.Context(), dir, "")
 		}
-		nodetest.WantErrorWith(t, backUpStrictly(), "enough for a write quorum")
+		nodetest.WantErrorWith(t, backUpStrictly(), "could miss acknowledged writes")
+		near.Want(http.StatusServiceUnavailable, "GET", "/v1/backup?partition=0&bucket=b&strict=true", "")
 
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)

@@ -102,6 +102,9 @@ func otherMembersExcept(v *cluster.View, uuids []string) (names []string) {
 // concernedBuckets returns the buckets whose properties c can change. The name "" stands for those that inherit everything.
 func concernedBuckets(set *props.Set, c props.Change) []string {
 	typ, bucket, _ := c.Target()
+	if bucket != "" && c.IsRestored() {
+		return []string{bucket, ""} // A member that lacks restored properties uses those of the type.
+	}
 	if bucket != "" {
 		return []string{bucket}
 	}

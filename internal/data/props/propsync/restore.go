@@ -3,6 +3,7 @@ package propsync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,6 +24,8 @@ const (
 	restoreBatchSize = 1000
 	restoreBatchTime = 100 * time.Millisecond
 )
+
+const restoredText = ": properties restored from the backup"
 
 // BackupProperties implements [backup.Properties].
 type BackupProperties struct{ *Service }
@@ -93,19 +96,23 @@ func countUsableMembers(v *cluster.View) (count int) {
 // messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
 // empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
 // allow_mult and ttl. If a member has no zone, it restores local_quorum and each_quorum as quorum.
-// It lowers a numeric quorum that exceeds the number of replicas.
+// It lowers a numeric quorum that exceeds the number of replicas. isComplete is false after any of these
+// deviations, if a bucket keeps other properties, and if members can still write without the restored properties.
 // It fails if a type exists with a data type or a consistency other than the backup's.
-func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
+func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, isComplete bool, err error) {
 	var only ring.Key // zero for all buckets
 	if o.Bucket != "" {
 		if only, err = ring.ParseName(o.Bucket); err != nil {
-			return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+			return nil, false, fmt.Errorf("%w: %w", backup.ErrRequest, err)
 		}
 	}
-	changes, messages, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
+	before := p.Set()
+	changes, notes, err := before.Lacking(document, only.Type, only.Bucket, o.Revive)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+		return nil, false, fmt.Errorf("%w: %w", backup.ErrRequest, err)
 	}
+	messages, isComplete = notes.Messages, !notes.KeepsOthers
+
 	var (
 		batch      []props.Change
 		batchStart time.Time
@@ -117,14 +124,14 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 			batchStart = time.Now()
 		}
 		if ctx.Err() != nil {
-			return nil, ctx.Err()
+			return nil, false, ctx.Err()
 		}
 		typ, bucket, text := c.Target()
-		text += ": properties restored from the backup"
+		text += restoredText
 		if harmless, skipped := c.Harmless(p.Set()); len(skipped) > 0 {
 			empty, err := p.BucketEmpty(ctx, typ, bucket)
 			if err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			if !empty {
 				c, text = harmless, fmt.Sprintf("%s, except %s, which can be changed only while the bucket or type is empty", text, strings.Join(skipped, ", "))
@@ -141,13 +148,14 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		if plain, replaced := c.WithoutZonedQuorums(); zoneless != "" && len(replaced) > 0 {
 			c, text = plain, fmt.Sprintf("%s; quorum replaces %s, because the member %s has no zone", text, strings.Join(replaced, ", "), zoneless)
 		}
+		isComplete = isComplete && strings.HasSuffix(text, restoredText) // Each deviation has added a clause.
 		if messages = append(messages, text); o.DryRun {
 			continue
 		}
 		if bucket == "" {
 			// A type is applied at once, because the changes of its buckets are compared with its properties.
 			if err := p.restoreType(ctx, batch, c); err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			batch = nil
 			continue
@@ -156,11 +164,40 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 			continue
 		}
 		if _, err := p.saveAndPush(ctx, batch...); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		batch = nil
 	}
-	return messages, nil
+	if o.DryRun {
+		return messages, isComplete, nil
+	}
+
+	err = p.confirmRestored(ctx, before, append(changes, notes.SetAgain...))
+	if errors.Is(err, props.ErrUnconfirmed) {
+		return append(messages, "the restored properties may not be in force: "+err.Error()), false, nil
+	}
+	return messages, isComplete, err
+}
+
+// confirmRestored pushes the properties of the changes' buckets and types once more, and judges the result as [Service.Apply] does.
+func (p BackupProperties) confirmRestored(ctx context.Context, before *props.Set, changes []props.Change) error {
+	delta := p.Set().EncodeTargets(changes)
+	if delta == nil {
+		return nil
+	}
+
+	v, g := p.View(), p.Gossip()
+	if v == nil || g == nil {
+		return rpc.ErrNoRing
+	}
+
+	savedBy := pushDelta(ctx, g, delta)
+	for _, c := range changes {
+		if err := checkInForce(v, before, c, savedBy); err != nil {
+			return err
+		}
+	}
+	return p.awaitGossip(ctx, v, savedBy)
 }
 
 // memberWithoutZone returns the name of a member that has no zone, or "".

@@ -25,6 +25,12 @@ const releaseWithoutBackups = "eaa17db"
 // backupArchives names the archive with the backups for each release in which that is not crashed.tar.xz.
 var backupArchives = map[string]string{"824cf5b4": "stopped.tar.xz"}
 
+// incompleteRestores has the reason why the restore of a release's backups exits with code 7. All objects are restored all the same.
+var incompleteRestores = map[string]string{
+	"824cf5b4": "the backup may miss acknowledged writes",
+	"cc0fcb1d": "quorum replaces r=local_quorum, w=local_quorum, because the member n1 has no zone",
+}
+
 // upgradedFrom names the release whose scripts check an archive, if the archive holds that release's data after an upgrade.
 var upgradedFrom = map[string]string{"cc0fcb1d/upgraded.tar.xz": "f195e044"}
 
@@ -157,7 +163,7 @@ func TestReleasedBackups(t *testing.T) {
 		t.Run(release+" directory", func(t *testing.T) {
 			t.Parallel()
 			dir := unpack(t, release, archive)
-			restoreAndVerify(t, dir, e2e.Command{Args: []string{"restore", filepath.Join(dir, "backup")}})
+			restoreAndVerify(t, release, dir, e2e.Command{Args: []string{"restore", filepath.Join(dir, "backup")}})
 		})
 		t.Run(release+" stream", func(t *testing.T) {
 			t.Parallel()
@@ -167,18 +173,25 @@ func TestReleasedBackups(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer stream.Close()
-			restoreAndVerify(t, dir, e2e.Command{Args: []string{"restore", "-"}, Stdin: stream})
+			restoreAndVerify(t, release, dir, e2e.Command{Args: []string{"restore", "-"}, Stdin: stream})
 		})
 	}
 }
 
-func restoreAndVerify(t *testing.T, dir string, restore e2e.Command) {
+func restoreAndVerify(t *testing.T, release, dir string, restore e2e.Command) {
 	t.Helper()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	restore.Args = append(restore.Args, "--endpoint", "http://"+d.HTTPAddr(0))
-	if _, code := lab.Run(t, e2e.LongTimeout, restore); code != 0 {
-		t.Fatalf("restore: exit code %d", code)
+	p, code := lab.Run(t, e2e.LongTimeout, restore)
+
+	wantCode := 0
+	reason, isIncomplete := incompleteRestores[release]
+	if isIncomplete {
+		wantCode = 7
+	}
+	if err := p.Stderr.CheckContains(reason); code != wantCode || err != nil {
+		t.Fatalf("restore: exit code %d, want %d; %v", code, wantCode, err)
 	}
 	verifyAndStop(t, d, dir, "--restored")
 }

@@ -39,7 +39,7 @@ func isolateLast(env *nodetest.Env, nodes []*nodetest.Node) {
 // restorePlainType restores the properties of a backup in which a built-in name belongs to a type with plain values.
 func restorePlainType(t *testing.T, m *nodetest.Node, name string) error {
 	document := fmt.Appendf(nil, `{"version":1,"buckets":[{"type":%q,"bucket":"","props":[{"name":"active","time":1,"node":"old","value":true}]}]}`, name)
-	_, err := propsync.BackupProperties{Service: m.PropSync}.Restore(t.Context(), document, backup.Options{})
+	_, _, err := propsync.BackupProperties{Service: m.PropSync}.Restore(t.Context(), document, backup.Options{})
 	return err
 }
 
