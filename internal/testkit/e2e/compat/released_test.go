@@ -28,7 +28,7 @@ var backupArchives = map[string]string{"824cf5b4": "stopped.tar.xz"}
 // incompleteRestores has the reason why the restore of a release's backups exits with code 7. All objects are restored all the same.
 var incompleteRestores = map[string]string{
 	"824cf5b4": "the backup may miss acknowledged writes",
-	"cc0fcb1d": "quorum replaces r=local_quorum, w=local_quorum, because the member n1 has no zone",
+	"cc0fcb1d": "some saved bucket properties are not in force", // The cluster lacks the zones for local_quorum.
 }
 
 // upgradedFrom names the release whose scripts check an archive, if the archive holds that release's data after an upgrade.
