@@ -115,6 +115,9 @@ func (c *Cluster) spreadProps(path, body, want string) bool {
 // errPropsRejected means that a node has definitely rejected a change of bucket properties.
 var errPropsRejected = errors.New("sim: the bucket properties were rejected")
 
+// errPropsUnconfirmed means that a node has saved a change of bucket properties, but a member that lacks it could still write.
+var errPropsUnconfirmed = errors.New("sim: the bucket properties are saved but unconfirmed")
+
 // setProps changes the properties of a bucket through machine i. After any error other than
 // errPropsRejected, the outcome is unknown.
 func (c *Cluster) setProps(i int, bucket string, values map[string]any) error {
@@ -128,6 +131,9 @@ func (c *Cluster) setProps(i int, bucket string, values map[string]any) error {
 		return nil
 	case http.StatusConflict:
 		return errPropsRejected
+	}
+	if resp.Header.Get("X-Cartwheel-Error-Code") == "change_unconfirmed" {
+		return errPropsUnconfirmed
 	}
 	return fmt.Errorf("set the properties of %s: %v", bucket, resp)
 }

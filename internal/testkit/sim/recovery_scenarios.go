@@ -32,7 +32,7 @@ var scenarios = []scenario[recovery]{
 	{"dead members", 6, 2, recoveryMachines, (*recovery).removeDeadMembers},
 	{"corrupt disks", 3, 1, recoveryMachines, (*recovery).corruptDisks},
 	{"lost metadata file", 3, 1, recoveryMachines, (*recovery).loseMetadata},
-	{"properties change while a member is down", 1, 2, recoveryMachines, (*recovery).missPropertyChange},
+	{"properties change while a member is down", 1, 3, recoveryMachines, (*recovery).missPropertyChange},
 	{"member leaves while another is down", 2, 3, recoveryMachines, (*recovery).leaveWhileDown},
 	{"full disks", 3, 1, recoveryMachines, (*recovery).fillDisks},
 	{"joining node dies", 1, 1, recoveryMachines - 1, (*recovery).killJoiningNode},
@@ -296,7 +296,10 @@ func (r *recovery) loseMetadata() {
 func (r *recovery) missPropertyChange() {
 	i, bucket := r.runningMember(), r.newName("bucket")
 	r.c.stopNode(i)
-	r.setProps(bucket, map[string]any{"ttl": "1h"})
+	r.c.waitFor("a member to save the TTL of "+bucket, func() bool {
+		err := r.c.setProps(r.runningMember(), bucket, map[string]any{"ttl": "1h"})
+		return err == nil || errors.Is(err, errPropsUnconfirmed)
+	})
 	r.c.startNode(i)
 	status, response := 0, ""
 	for limit := time.Now().Add(waitTimeout); status != http.StatusNoContent && time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
