@@ -65,7 +65,9 @@ func (c comparison) decide() (action, error) {
 		return writeNothing, c.conflict()
 	case c.isResumed && c.isPart:
 		return writeMissing, nil
-	case c.replace || c.isExported:
+	case c.isExported:
+		return writeRecord, nil
+	case c.replace && !c.mayBeReaped: // A reaped key has forgotten the request id that protects its newer value.
 		return writeRecord, nil
 	}
 	return writeNothing, c.conflict()

@@ -75,7 +75,7 @@ func (l *Loader) compareItems(ctx context.Context, items []*loadItem, isConsiste
 	states := l.readKeys(ctx, items, isConsistent)
 	var mayBeReaped bool
 	var err error
-	if slices.ContainsFunc(states, func(s keyState) bool { return !s.exists }) {
+	if l.Replace || slices.ContainsFunc(states, func(s keyState) bool { return !s.exists }) {
 		mayBeReaped, err = l.mayHaveReaped(ctx) // A round can run at any time, so this must follow the reads.
 	}
 
