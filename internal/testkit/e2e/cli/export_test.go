@@ -63,10 +63,12 @@ func TestExportAndLoad(t *testing.T) {
 	}
 
 	put("text", client.Value{ContentType: "text/plain", Body: []byte("newer")})
-	loadFile(t, from, file)
+	if _, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"load", "b", file, "--endpoint", from.HTTP}}); code != 1 {
+		t.Errorf("a load into a key with a newer value has the exit code %d", code)
+	}
 	_, again := exportBucket(t, from)
 	if len(again["text"]) != 2 {
-		t.Errorf("the newer value and the loaded one should be siblings: %v", again["text"])
+		t.Errorf("the newer value and the exported one should still be siblings: %v", again["text"])
 	}
 	again["text"] = objects["text"]
 	if !reflect.DeepEqual(again, objects) {
