@@ -101,7 +101,7 @@ func (r *Remote) WithEndpoints(endpoints []string) *Remote {
 }
 
 // ClientConfig returns the endpoints and credentials as a client configuration, or a usage error if
-// the endpoints are in doubt or the credentials cannot be read. An endpoint without a scheme uses https
+// the endpoints are ambiguous or the credentials cannot be read. An endpoint without a scheme uses https
 // if a CA or a client certificate was given, and http otherwise.
 func (r *Remote) ClientConfig() (client.Config, error) {
 	if r.guessErr != nil {

@@ -209,7 +209,7 @@ func (t *tableParser) checkValueColumns() error {
 		"or use --value COLUMN to store one column and ignore the others", formatNames(others))
 }
 
-// extraColumnsAdvice says how to load a table that has other columns beside its key and its value.
+// extraColumnsAdvice says how to load a table that has other columns than its key and its value.
 func (t *tableParser) extraColumnsAdvice() string {
 	if t.hasColumn(base64Column) {
 		return "use --columns to store all columns as a JSON object, or remove the other columns"

@@ -27,7 +27,7 @@ type Options struct {
 	Decimal string
 	// LiteralQuotes says that a table has no quoted fields, so that quotation marks are ordinary text.
 	LiteralQuotes bool
-	// CSVQuotes confirms that a TSV file quotes its fields like CSV. Otherwise a row with doubtful quotation marks is invalid.
+	// CSVQuotes confirms that a TSV file quotes its fields like CSV. Otherwise a row with ambiguous quotation marks is invalid.
 	CSVQuotes bool
 	// From is the database that exported the file, if any. Value and Columns then have no effect, and neither has Key for a
 	// key-value store.
