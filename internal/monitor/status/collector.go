@@ -64,7 +64,7 @@ type Collector struct {
 // NewCollector returns a collector with empty caches. A node uses the one from [Monitor.Collector].
 func NewCollector(cfg CollectorConfig) *Collector {
 	cfg.Version = cmp.Or(cfg.Version, "dev")
-	c := &Collector{cfg: cfg, process: prometheus.NewRegistry()}
+	c := &Collector{cfg: cfg, process: prometheus.NewRegistry(), reports: reportCache{turn: make(chan struct{}, 1)}}
 	c.process.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return c
 }
