@@ -390,7 +390,9 @@ func testResumeWritesNoFinishedKey(m migration) {
 func testQuorumsAreCopied(m migration) {
 	m.bucket.Type = "replicated"
 	m.expectCommand("type create replicated", 0)
-	m.riak.withLock(func() { m.riak.otherTypes = map[string]string{"replicated": `"allow_mult":false,"n_val":2,"dw":"quorum"`} })
+	m.riak.withLock(func() {
+		m.riak.otherTypes = map[string]string{"replicated": `"allow_mult":false,"n_val":2,"dw":"quorum"`}
+	})
 	expectProps := func(bucket, flags, note, want string) {
 		m.t.Helper()
 		m.riak.set("replicated", bucket, "k", riakText("v"))
