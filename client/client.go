@@ -129,6 +129,11 @@ type Client struct {
 	usesRiakPaths bool // see RiakAPI
 }
 
+// Format implements [fmt.Formatter]. It prints only the endpoints, so that no log contains the token.
+func (c *Client) Format(f fmt.State, _ rune) {
+	fmt.Fprintf(f, "client.Client%v", c.endpoints.baseURLs)
+}
+
 // New returns a client for the cluster at cfg.Endpoints. It opens no connections, so it succeeds
 // even if the cluster is down. If cfg is invalid, the error lists all of its problems.
 func New(cfg Config) (*Client, error) {
