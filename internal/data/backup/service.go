@@ -94,7 +94,7 @@ type Config struct {
 	DataLoss func() string
 	// IsEmptied reports whether all replicas of a partition and an n_val have been lost, and no
 	// tombstone has been reaped since.
-	IsEmptied func(partition uint16, n int) bool
+	IsEmptied func(partition uint16, n int, reapEpoch uint64) bool
 	// ReapEpoch returns the reap epoch of a partition. The epoch increases on all members before
 	// any of the partition's tombstones is reaped.
 	ReapEpoch func(partition uint16) uint64

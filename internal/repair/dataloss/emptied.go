@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 
 // A partition is emptied if all its owners have lost their whole stores, or were force-removed, before the cluster was in
-// sync again. A restore treats such a partition like one in a new cluster until the report is acknowledged.
+// sync again. A restore treats such a partition like one in a new cluster until the report is acknowledged, or until
+// any member starts with an old store.
 //
 // An incident does not show whether its store was empty or only old, and repaired incidents no longer show whether they
 // overlapped. Both facts are therefore recorded as finished incidents without a member, which no report lists. The ID of such
@@ -62,8 +64,19 @@ func (d document) recordEmptied(report Incident, r *ring.Ring, buckets func() []
 
 // losesStore reports whether nothing remains of the member's store. Corruption and old copies leave most records in place.
 func (d document) losesStore(i Incident) bool {
-	_, wasEmpty := d.Incidents[i.ID+emptyStoreSuffix]
-	return wasEmpty || i.Cause == Removed
+	hasReturned := slices.ContainsFunc(d.oldStoresSince(i.Time), func(old Incident) bool { return old.Member == i.Member })
+	return d.wasEmpty(i) && !hasReturned || i.Cause == Removed
+}
+
+func (d document) wasEmpty(i Incident) bool {
+	_, hasRecord := d.Incidents[i.ID+emptyStoreSuffix]
+	return hasRecord
+}
+
+// oldStoresSince returns the incidents in which a member has started with another store that was not empty. Such a store may
+// be the lost one, in which a missing key is a deleted key.
+func (d document) oldStoresSince(t time.Time) []Incident {
+	return d.filterIncidents(func(i Incident) bool { return i.NewFiles && !d.wasEmpty(i) && !i.Time.Before(t) })
 }
 
 func (a *assessment) emptiedPartitions(nVal int) (partitions []uint16) {
@@ -76,23 +89,23 @@ func (a *assessment) emptiedPartitions(nVal int) (partitions []uint16) {
 	return partitions
 }
 
-// emptiedScopes returns the emptied partitions of the reports that are not acknowledged.
-func (d document) emptiedScopes() (scopes []Scope) {
-	for id, i := range d.Incidents {
-		reportID, _, isRecord := strings.Cut(id, emptiedSuffix)
-		if isRecord && d.Incidents[reportID].Unacknowledged() {
-			scopes = append(scopes, i.Scope)
-		}
-	}
-	return scopes
-}
-
-// IsEmptied reports whether an unacknowledged report says that all replicas of a partition and an n_val were lost.
-func (t *Tracker) IsEmptied(partition uint16, nVal int) bool {
-	return slices.ContainsFunc(t.state.Load().emptied, func(s Scope) bool {
-		return s.NVal == nVal && slices.Contains(s.Partitions, partition)
+// emptiedRecords returns the records of emptied partitions that still apply.
+func (d document) emptiedRecords() []Incident {
+	return d.filterIncidents(func(i Incident) bool {
+		reportID, _, isRecord := strings.Cut(i.ID, emptiedSuffix)
+		return isRecord && d.Incidents[reportID].Unacknowledged() && len(d.oldStoresSince(i.Time)) == 0
 	})
 }
 
-// HasEmptiedPartitions reports whether [Tracker.IsEmptied] holds for any partition.
+// IsEmptied reports whether an unacknowledged report says that all replicas of a partition and an n_val were lost, and
+// nothing that was deleted after that loss has been reaped. reapEpoch is the partition's, and is a time in Unix milliseconds.
+// Only members of the PreviousRelease reap while there is such a report.
+func (t *Tracker) IsEmptied(partition uint16, nVal int, reapEpoch uint64) bool {
+	return slices.ContainsFunc(t.state.Load().emptied, func(record Incident) bool {
+		hasReapedSince := int64(reapEpoch) > record.Time.UnixMilli()
+		return record.Scope.NVal == nVal && slices.Contains(record.Scope.Partitions, partition) && !hasReapedSince
+	})
+}
+
+// HasEmptiedPartitions reports whether [Tracker.IsEmptied] may hold for any partition.
 func (t *Tracker) HasEmptiedPartitions() bool { return len(t.state.Load().emptied) > 0 }

@@ -1,6 +1,10 @@
 package dataloss
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
 
 func TestOnlyOverlappingLossesOfWholeStoresEmptyAPartition(t *testing.T) {
 	const empty Cause = ""
@@ -36,7 +40,7 @@ func TestOnlyOverlappingLossesOfWholeStoresEmptyAPartition(t *testing.T) {
 
 		last.finishRepair()
 		last.restart(r)
-		if last.IsEmptied(0, 3) != c.want || last.HasEmptiedPartitions() != c.want || last.IsEmptied(0, 2) {
+		if last.IsEmptied(0, 3, 0) != c.want || last.HasEmptiedPartitions() != c.want || last.IsEmptied(0, 2, 0) {
 			t.Errorf("%s: the emptied partitions are %v", name, last.state.Load().emptied)
 		}
 
@@ -60,8 +64,61 @@ func TestPartitionWithASurvivingOwnerIsNotEmptied(t *testing.T) {
 		t.Fatal("no partition is emptied")
 	}
 	for p := range uint16(r.Partitions()) {
-		if survivor.IsEmptied(p, 3) == r.Owns(3, p, 3) {
-			t.Errorf("partition %d has the owners %v, and counts as emptied: %t", p, r.Owners(p, 3), survivor.IsEmptied(p, 3))
+		if survivor.IsEmptied(p, 3, 0) == r.Owns(3, p, 3) {
+			t.Errorf("partition %d has the owners %v, and counts as emptied: %t", p, r.Owners(p, 3), survivor.IsEmptied(p, 3, 0))
 		}
 	}
+}
+
+func TestPartitionIsNotEmptiedOnceALostStoreHasReturned(t *testing.T) {
+	for name, c := range map[string]struct {
+		steps string // a digit empties that member's store, and a letter brings back the old store of the member a, b or c
+		want  bool
+	}{
+		"after the last loss":             {"012a", false},
+		"before the last loss":            {"01a2", false},
+		"lost again after its return":     {"01a02", true},
+		"lost again after the total loss": {"012a0", true},
+		"an old store before any loss":    {"a012", true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := ringOf(t, documentOf(3))
+			var members []*member
+			for _, m := range r.Members() {
+				members = append(members, newMember(t, m.UUID, r))
+			}
+
+			last := members[0]
+			for _, step := range c.steps {
+				time.Sleep(time.Second)
+				isReturn := step >= 'a'
+				m := members[(step-'0')%('a'-'0')]
+				m.mergeFrom(last)
+
+				if isReturn {
+					m.ReportStore(StoreLost, time.Now().String())
+				} else {
+					m.ReportEmptyStore(time.Now().String())
+				}
+				last = m
+			}
+
+			if last.IsEmptied(0, 3, 0) != c.want || last.HasEmptiedPartitions() != c.want {
+				t.Errorf("%s: the emptied partitions are %v", name, last.state.Load().emptied)
+			}
+		})
+	}
+}
+
+func TestPartitionIsNotEmptiedOnceItHasBeenReapedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := ringOf(t, documentOf(1))
+		m := newMember(t, r.Members()[0].UUID, r)
+		m.ReportEmptyStore("store")
+
+		lostAt := uint64(time.Now().UnixMilli())
+		if before, after := m.IsEmptied(0, 3, lostAt), m.IsEmptied(0, 3, lostAt+1); !before || after {
+			t.Errorf("the partition counts as emptied: %t after a round before the loss, and %t after a later round", before, after)
+		}
+	})
 }

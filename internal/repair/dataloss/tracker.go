@@ -72,14 +72,14 @@ type snapshot struct {
 	encoded        []byte
 	digest         uint64
 	unacknowledged []Incident
-	emptied        []Scope // see emptied.go
+	emptied        []Incident // see emptied.go
 }
 
 // newSnapshot returns d together with its encoding, its digest and its unacknowledged incidents.
 func newSnapshot(d document) *snapshot {
 	s := &snapshot{document: d, encoded: d.encode(), unacknowledged: d.filterIncidents(Incident.Unacknowledged)}
 	s.digest = hash64(s.encoded)
-	s.emptied = d.emptiedScopes()
+	s.emptied = d.emptiedRecords()
 	return s
 }
 
