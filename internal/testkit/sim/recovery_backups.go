@@ -128,12 +128,24 @@ func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current content
 
 // acknowledge acknowledges data-loss reports through a running member.
 func (r *recovery) acknowledge(reports []dataloss.Incident) {
-	if len(reports) == 0 {
-		return
+	if len(reports) > 0 {
+		r.c.acknowledge(r.runningMember(), reports)
 	}
-	status, text := r.c.sendRequest(r.runningMember(), "POST", "/cluster/data-loss/acknowledge", nodetest.AcknowledgeBody(reports))
+}
+
+// acknowledgeLosses acknowledges all data-loss reports that the running members have.
+func (c *Cluster) acknowledgeLosses() {
+	for _, i := range c.activeMachines() {
+		if n, _ := c.runningNode(i); n != nil && len(n.DataLoss()) > 0 {
+			c.acknowledge(i, n.DataLoss())
+		}
+	}
+}
+
+func (c *Cluster) acknowledge(via int, reports []dataloss.Incident) {
+	status, text := c.sendRequest(via, "POST", "/cluster/data-loss/acknowledge", nodetest.AcknowledgeBody(reports))
 	if status != http.StatusNoContent {
-		r.c.t.Errorf("acknowledge the loss: %s", text)
+		c.t.Errorf("acknowledge the loss: %s", text)
 	}
 }
 
