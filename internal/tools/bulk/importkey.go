@@ -46,6 +46,8 @@ type keyCopy struct {
 	dataType   client.DataType    // of the bucket, or of a key that has turned out to be a counter
 	typed      *client.TypedValue // Riak's value if dataType is set, read once
 	typedWrite *typedWrite        // nil until typed has been compared with Cartwheel
+
+	removesFirst bool // see planInOrder
 }
 
 // strictQuorum returns the options for a quorum of owners, so that later reads and the final count

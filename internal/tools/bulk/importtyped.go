@@ -77,7 +77,13 @@ func (c *keyCopy) copyTypedOnce(ctx context.Context) (err error) {
 		}
 		c.wrote = len(c.typedWrite.operations) > 0
 	}
-	return c.to.applyTyped(ctx, c.typedWrite, strictQuorum())
+
+	err = c.to.applyTyped(ctx, c.typedWrite, strictQuorum())
+	if c.replace && !c.removesFirst && c.typedWrite.mayFitAfterRemovals(err) {
+		c.typedWrite, c.removesFirst = nil, true
+		return c.copyTypedOnce(ctx)
+	}
+	return err
 }
 
 // planTypedWrite compares the key in Cartwheel with c.typed, and returns the write that makes them equal.
@@ -89,7 +95,7 @@ func (c *keyCopy) planTypedWrite(ctx context.Context) (*typedWrite, error) {
 	if err != nil {
 		return nil, err
 	}
-	operations, err := planOperations(target.value, c.typed, true)
+	operations, err := planInOrder(target.value, c.typed, true, c.removesFirst)
 	switch {
 	case c.replace, err == nil && len(operations) == 0:
 	case target.value == nil && target.version != "":

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // Without --replace, an import completes a large set only if it has exactly the elements of the first
@@ -41,4 +42,28 @@ func TestImportContinuesOnlyAnInterruptedValue(t *testing.T) {
 			t.Errorf("%s: want %t, %v", name, row.want, err)
 		}
 	}
+}
+
+func TestImportReplacesASetThatLeavesNoRoom(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		target, _ := connectTo(env.StartCluster(1, nodetest.TwoPartitions)[0])
+		key := client.Key{Type: "sets", Bucket: "b", Key: "k"}
+
+		for _, prefix := range []string{"a", "b"} {
+			elements := nodetest.NumberedKeys(strings.Repeat(prefix, 1000), 900)
+			slices.Sort(elements)
+			text, err := json.Marshal(elements)
+			nodetest.Must(t, err)
+
+			c := keyCopy{to: &storer{client: target.RiakAPI()}, key: key, replace: true, dataType: client.TypeSet}
+			c.typed = &client.TypedValue{Type: client.TypeSet, JSON: text}
+			nodetest.Must(t, c.copyTypedOnce(t.Context()))
+
+			stored, err := target.GetTyped(t.Context(), key, client.TypedGetOptions{})
+			nodetest.Must(t, err)
+			if string(stored.JSON) != string(text) {
+				t.Errorf("the set does not have exactly the elements that start with %s", prefix)
+			}
+		}
+	})
 }

@@ -30,6 +30,12 @@ type typedWrite struct {
 	expires    time.Time
 }
 
+// mayFitAfterRemovals reports whether err may only mean that the old and the new elements do not fit into the key together.
+// A single operation has removed the old ones too.
+func (w *typedWrite) mayFitAfterRemovals(err error) bool {
+	return errors.Is(err, client.ErrTooLarge) && len(w.operations) > 1
+}
+
 // readTypedTarget reads a key whose bucket has the data type t. It reads all owners, to see a write
 // that an interrupted run has left on only one owner. Once that has failed, it reads a majority.
 func (s *storer) readTypedTarget(ctx context.Context, key client.Key, t client.DataType) (typedTarget, error) {
