@@ -23,8 +23,8 @@ var (
 	errMissing       = errors.New("the key has no value, because it was deleted or dropped, or because the interrupted load could not store it; " +
 		"to store the record again, " + loadAfresh)
 	errDiffersOnResume = errors.New("the key has a different value, which was kept; to overwrite it, " + loadReplace)
-	errMayBeReaped     = errors.New("the key has no value, and may have been deleted after the interrupted load had stored it, " +
-		"because tombstones of this bucket may have been reaped since; to store all missing keys, including deleted ones, " + loadAfresh +
+	errMayBeDeleted    = errors.New("the key has no value, and may have been deleted after the interrupted load had stored it, " +
+		"because it has a tombstone, or the bucket may have lost tombstones since; to store all missing keys, including deleted ones, " + loadAfresh +
 		"; to keep deleted keys out, first remove their records from the input")
 )
 
@@ -38,6 +38,7 @@ type comparison struct {
 	isExpired   bool // all values of the record have expired
 
 	hasValue   bool
+	hasRecord  bool // the key has a value or a tombstone
 	isEqual    bool // the key has the record's values, and no others
 	isPart     bool // the key has only some of the record's siblings, and no other values
 	isExported bool // the key still has the version from which the record was exported
@@ -74,7 +75,8 @@ func (c comparison) decide() (action, error) {
 }
 
 func (c comparison) decideWithoutValue() (action, error) {
-	isSafe := !c.wasWritten && !c.mayBeReaped
+	mayBeDeleted := c.mayBeReaped || c.isResumed && c.hasRecord
+	isSafe := !c.wasWritten && !mayBeDeleted
 	switch {
 	case isSafe: // The cluster's clock decides whether the value has expired.
 		return writeRecord, nil
@@ -83,7 +85,7 @@ func (c comparison) decideWithoutValue() (action, error) {
 	case c.wasWritten:
 		return writeNothing, errMissing
 	}
-	return writeNothing, errMayBeReaped
+	return writeNothing, errMayBeDeleted
 }
 
 func (c comparison) conflict() error {

@@ -85,12 +85,12 @@ func (l *Loader) compareItems(ctx context.Context, items []*loadItem, isConsiste
 		}
 		if i.err == nil {
 			l.runner.NoteServed() // The reads alone can use up a rate limit.
-			i.err = l.compareItem(ctx, i, states[n], mayBeReaped)
+			i.err = l.compareItem(ctx, i, states[n], mayBeReaped, isConsistent)
 		}
 	}
 }
 
-func (l *Loader) compareItem(ctx context.Context, i *loadItem, key keyState, mayBeReaped bool) error {
+func (l *Loader) compareItem(ctx context.Context, i *loadItem, key keyState, mayBeReaped, isConsistent bool) error {
 	hasTTL, err := l.storer.expiresByDefault(ctx, key.values)
 	if err != nil {
 		return err
@@ -105,6 +105,7 @@ func (l *Loader) compareItem(ctx context.Context, i *loadItem, key keyState, may
 
 	c := l.describe(i)
 	c.hasValue, c.mayBeReaped = key.exists, mayBeReaped
+	c.hasRecord = key.context != "" && !isConsistent // Every linearizable key has a context.
 	c.isEqual, c.isPart = isPart && isComplete, isPart && !isComplete
 	c.isExported = i.exported != "" && i.exported == key.context
 	c.replace = c.replace && !(c.isEqual && i.exceedsObjectLimit()) // Such values could not be written again.
@@ -219,9 +220,7 @@ func (l *Loader) storeTyped(ctx context.Context, i *loadItem) error {
 	err := l.storer.applyTyped(ctx, i.typedWrite, l.Put.Quorum)
 	i.isWritten = i.isWritten || len(i.typedWrite.operations) < planned
 
-	// The old and the new elements may not fit into the key together. A single operation has removed the old ones too.
-	mayFitAfterRemovals := l.Replace && !i.removesFirst && len(i.typedWrite.operations) > 1
-	if errors.Is(err, client.ErrTooLarge) && mayFitAfterRemovals {
+	if l.Replace && !i.removesFirst && i.typedWrite.mayFitAfterRemovals(err) {
 		i.typedWrite, i.removesFirst = nil, true
 		return l.storeTyped(ctx, i)
 	}
@@ -254,8 +253,7 @@ func (l *Loader) planTyped(ctx context.Context, i *loadItem) (err error) {
 	c.replace = true // The plan has no conflict.
 	c.hasValue, c.isEqual = have != nil, have != nil && len(w.operations) == 0
 	if have == nil {
-		// The ids of updates depend on the key's version, so a tombstone would not discard a repeated update.
-		c.wasWritten = c.wasWritten || c.isResumed && w.target.version != ""
+		c.hasRecord = w.target.version != ""
 		if c.mayBeReaped, err = l.mayHaveReaped(ctx); err != nil {
 			return err
 		}

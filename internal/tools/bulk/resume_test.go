@@ -91,7 +91,7 @@ func TestCorrectionChangesOnlyTheIDOfItsRecord(t *testing.T) {
 
 // A token can expire during a load, and a cluster can be down. Such records are valid, so the resumed load must store them.
 func TestResumedLoadStoresTheDeniedAndUnavailableRecords(t *testing.T) {
-	for _, cause := range []error{client.ErrUnauthenticated, errClusterDown, errMayBeReaped} {
+	for _, cause := range []error{client.ErrUnauthenticated, errClusterDown, errMayBeDeleted} {
 		from, _, _ := loadWith(t, &Loader{}, numberedLines(0, 2), cause)
 		if _, ids, err := loadWith(t, &Loader{Resume: from}, numberedLines(0, 2), nil); err != nil || len(ids) != 2 {
 			t.Errorf("%v: got %v after %d writes", cause, err, len(ids))

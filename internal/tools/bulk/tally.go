@@ -146,7 +146,7 @@ func (l *Loader) recordFailure(i *loadItem) {
 
 	switch {
 	case l.stopErr != nil:
-	case errors.Is(i.err, errMayBeReaped):
+	case errors.Is(i.err, errMayBeDeleted):
 		l.isHopeless = true
 		l.stopLocked("stopped at %v, because its key may have been deleted", i.position)
 	case concernsAllRecords(i.err):
@@ -160,7 +160,7 @@ func (l *Loader) recordFailure(i *loadItem) {
 }
 
 // concernsAllRecords reports whether further records would fail like the one with this error.
-func concernsAllRecords(err error) bool { return client.Denied(err) || errors.Is(err, errMayBeReaped) }
+func concernsAllRecords(err error) bool { return client.Denied(err) || errors.Is(err, errMayBeDeleted) }
 
 // stopIfStalled is called when a record has exhausted its retries. It stops the load if no other record has succeeded
 // meanwhile. The cluster is then probably down, and every further record would wait just as long.

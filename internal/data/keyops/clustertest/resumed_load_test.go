@@ -35,6 +35,8 @@ type loadTrial struct {
 	want    map[string]string // the values after one whole run and the later changes of clients
 	kept    map[string]string // the changes of clients that the resumed load must not undo; "" for a delete
 	target  *nodetest.Node    // the node that the resumed load connects to
+
+	rewrites int // how often a client writes a key before it changes the key
 }
 
 const trialRecords = 24
@@ -59,6 +61,18 @@ var loadTrialChanges = []struct {
 		tr.changeLoadedKeys("")
 		time.Sleep(nodetest.ReapWait)
 	}},
+	{"deletes of busy keys", false, func(tr *loadTrial, _ *nodetest.Node) {
+		if tr.bucket.Type == "" {
+			tr.rewrites = 70 // After a restart, the owners of such a key have forgotten the load's request id.
+		}
+		tr.changeLoadedKeys("")
+		tr.restartNodes()
+	}},
+	{"a cut-off rack", true, func(tr *loadTrial, _ *nodetest.Node) { tr.env.CutApart(tr.nodes[:2], tr.nodes[2:]) }},
+	{"deletes, and a load in a cut-off rack", false, func(tr *loadTrial, _ *nodetest.Node) {
+		tr.env.CutApart(tr.nodes[1:2], []*nodetest.Node{tr.nodes[0], tr.nodes[2]})
+		tr.changeLoadedKeys("")
+	}},
 	{"overwrites", false, func(tr *loadTrial, _ *nodetest.Node) { tr.changeLoadedKeys("newer") }},
 	{"an edited input", false, func(tr *loadTrial, _ *nodetest.Node) {
 		n := tr.random.IntN(len(tr.lines))
@@ -71,21 +85,26 @@ var loadTrialChanges = []struct {
 func TestResumedLoadGivesTheResultOfOneRunOrFails(t *testing.T) {
 	for _, typ := range []string{"", "consistent"} {
 		for _, replace := range []bool{false, true} {
-			t.Run(fmt.Sprintf("type=%s,replace=%t", typ, replace), func(t *testing.T) {
-				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-					nodes, other := env.StartCluster(3, nodetest.TwoPartitions, nodetest.FastReaping), env.Start(env.Config("other", 9, 1))
-					env.AwaitSettled(other)
-
-					for seed := range 4 * len(loadTrialChanges) {
-						tr := &loadTrial{
-							t: t, env: env, nodes: nodes, target: nodes[1], random: rand.New(rand.NewPCG(uint64(seed), 0)),
-							bucket: client.Bucket{Type: typ, Name: fmt.Sprint("seed", seed)}, replace: replace, kept: map[string]string{},
-						}
-						tr.run(seed, other)
-					}
+			for first, change := range loadTrialChanges {
+				t.Run(fmt.Sprintf("type=%s,replace=%t,%s", typ, replace, change.name), func(t *testing.T) {
+					nodetest.Run(t, func(t *testing.T, env *nodetest.Env) { runLoadTrials(t, env, typ, replace, first) })
 				})
-			})
+			}
 		}
+	}
+}
+
+// runLoadTrials runs the trials of one change in a new cluster.
+func runLoadTrials(t *testing.T, env *nodetest.Env, typ string, replace bool, firstSeed int) {
+	nodes, other := env.StartCluster(3, nodetest.TwoPartitions, nodetest.FastReaping), env.Start(env.Config("other", 9, 1))
+	env.AwaitSettled(other)
+
+	for seed := firstSeed; seed < 4*len(loadTrialChanges); seed += len(loadTrialChanges) {
+		tr := &loadTrial{
+			t: t, env: env, nodes: nodes, target: nodes[1], random: rand.New(rand.NewPCG(uint64(seed), 0)),
+			bucket: client.Bucket{Type: typ, Name: fmt.Sprint("seed", seed)}, replace: replace, kept: map[string]string{},
+		}
+		tr.run(seed, other)
 	}
 }
 
@@ -100,7 +119,7 @@ func (tr *loadTrial) run(seed int, otherCluster *nodetest.Node) {
 	tr.want = tr.resultOfOneRun()
 
 	change := loadTrialChanges[seed%len(loadTrialChanges)]
-	isKilled := seed%2 == 0
+	isKilled := seed/len(loadTrialChanges)%2 == 0
 	tr.isFile = isKilled // Nothing records what a killed load of a stream has read after it printed its position.
 	from := tr.interrupt(isKilled)
 	change.apply(tr, otherCluster)
@@ -110,6 +129,9 @@ func (tr *loadTrial) run(seed int, otherCluster *nodetest.Node) {
 	err := l.Run(tr.t.Context(), tr.input())
 	failures, _ := l.Failures()
 	hasSucceeded := err == nil && len(failures) == 0
+
+	tr.env.Net.HealAll()
+	tr.env.AwaitSettled(tr.nodes...)
 
 	got := tr.values(tr.nodes[0])
 	describe := fmt.Sprintf("seed %d, after %s: the load has ended with %v and %q", seed, change.name, err, failures)
@@ -192,14 +214,28 @@ func (tr *loadTrial) changeLoadedKeys(value string) {
 
 		// Without a request id, the tombstone can be reaped at once.
 		path := "/v1/types/" + tr.typeName() + "/buckets/" + tr.bucket.Name + "/keys/" + key
+		var headers []string
+		for n := range tr.rewrites {
+			tr.nodes[2].Want(http.StatusNoContent, "PUT", path, "busy", "Idempotency-Key", fmt.Sprint(key, "-", n))
+			headers = []string{"Idempotency-Key", key}
+		}
 		if tr.kept[key] = value; value == "" {
-			tr.nodes[2].Want(http.StatusNoContent, "DELETE", path, "")
+			tr.nodes[2].Want(http.StatusNoContent, "DELETE", path, "", headers...)
 			delete(tr.want, key)
 		} else {
 			tr.nodes[2].Want(http.StatusNoContent, "PUT", path, value)
 			tr.want[key] = value
 		}
 	}
+}
+
+func (tr *loadTrial) restartNodes() {
+	for i, m := range tr.nodes {
+		m.Stop()
+		tr.env.Restart(tr.nodes, i)
+		tr.env.AwaitSettled(tr.nodes...)
+	}
+	tr.target = tr.nodes[1]
 }
 
 func (tr *loadTrial) typeName() string {
@@ -253,10 +289,33 @@ func TestResumedLoadBringsBackNoDeletedCounter(t *testing.T) {
 		m.Want(http.StatusNoContent, "DELETE", "/types/counters/buckets/b/keys/k", "")
 		for _, pause := range []time.Duration{0, nodetest.ReapWait} {
 			time.Sleep(pause)
-			if p, err := resume(); p.Counts[bulk.RecordsFailed] != 1 || (err != nil) != (pause > 0) {
+			if p, err := resume(); p.Counts[bulk.RecordsFailed] != 1 || err == nil {
 				t.Errorf("%v after the delete: %v, %v", pause, p.Counts, err)
 			}
 			m.Want(http.StatusNotFound, "GET", "/types/counters/buckets/b/datatypes/k", "")
+		}
+	})
+}
+
+func TestLateResumeStoresNoMissingKeyInABucketWithATTL(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		m.Want(http.StatusNoContent, "PUT", "/v1/buckets/expiring/props", `{"props":{"ttl":"1m"}}`, "Content-Type", "application/json")
+
+		for bucket, wantStored := range map[string]bool{"expiring": false, "permanent": true} {
+			tr := &loadTrial{t: t, bucket: client.Bucket{Name: bucket}}
+			first := tr.newLoader(newClient(m, nil))
+			nodetest.Must(t, first.Run(t.Context(), numberedRecords(t, 0)))
+
+			start, _, _ := first.Position()
+			start.State[5] -= uint64((24 * time.Hour).Seconds())
+			l := tr.newLoader(first.Client)
+			l.Resume = &start
+
+			err := l.Run(t.Context(), numberedRecords(t, 1))
+			if isStored := l.Progress().Counts[bulk.RecordsStored] == 1; isStored != wantStored || (err == nil) != wantStored {
+				t.Errorf("%s: the counts are %v, and the error is %v", bucket, l.Progress().Counts, err)
+			}
 		}
 	})
 }

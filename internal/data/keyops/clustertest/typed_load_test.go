@@ -37,6 +37,7 @@ func (h updateHook) RoundTrip(r *http.Request) (*http.Response, error) {
 func newClient(m *nodetest.Node, beforeUpdate func() error) *client.Client {
 	c, err := client.New(client.Config{
 		Endpoints: []string{m.Self().HTTP}, Retries: -1, HTTPClient: &http.Client{Transport: updateHook{m.Env.HTTP.Transport, beforeUpdate}},
+		OnWarning: func(string) {},
 	})
 	nodetest.Must(m.Env.T, err)
 	m.Env.T.Cleanup(c.Close)
