@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -240,7 +239,7 @@ func (j *Job) checkBase(since, cluster string) (string, error) {
 		return "", nil
 	}
 
-	earlier, err := verifyArchive(filepath.Join(since, manifestFile))
+	earlier, err := verifyArchive(fileIn(since, manifestFile))
 	if err != nil {
 		j.Notify(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
 		return "", nil
@@ -266,10 +265,10 @@ func finishBackup(d *os.File, h archive.Header) error {
 	if err := fsync.IfSupported(d); err != nil {
 		return err
 	}
-	if err := writeHeaderFile(filepath.Join(d.Name(), manifestFile), h); err != nil {
+	if err := writeHeaderFile(fileIn(d.Name(), manifestFile), h); err != nil {
 		return err
 	}
-	return errors.Join(fsync.IfSupported(d), os.Remove(filepath.Join(d.Name(), unfinishedFile)))
+	return errors.Join(fsync.IfSupported(d), os.Remove(fileIn(d.Name(), unfinishedFile)))
 }
 
 // prepareDir checks that d is empty or contains an unfinished backup of the same cluster and
@@ -279,7 +278,7 @@ func (j *Job) prepareDir(d *os.File, h archive.Header) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(d.Name(), unfinishedFile)
+	path := fileIn(d.Name(), unfinishedFile)
 	isUnrelated := func(name string) bool {
 		return name != "lost+found" && name != unfinishedFile+partSuffix && !strings.HasPrefix(name, ".")
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/data/backup/archive"
@@ -18,11 +19,14 @@ const (
 	partSuffix     = ".part" // appended to a file's name while it is being written
 )
 
-func partitionFile(dir string, p int) string { return filepath.Join(dir, fmt.Sprintf("%05d.cwb", p)) }
+func partitionFile(dir string, p int) string { return fileIn(dir, fmt.Sprintf("%05d.cwb", p)) }
+
+// fileIn returns the path of a file in dir. filepath.Join would remove "link/..", and so name a file in another directory.
+func fileIn(dir, name string) string { return strings.TrimSuffix(dir, "/") + "/" + name }
 
 // IsBackupDir reports whether a directory holds a finished backup. It does not verify the backup.
 func IsBackupDir(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, manifestFile))
+	_, err := os.Stat(fileIn(dir, manifestFile))
 	return err == nil
 }
 
@@ -117,11 +121,15 @@ func removeUnfinishedBackup(dir string, partitions int) error {
 			return err
 		}
 	}
-	return os.Remove(filepath.Join(dir, unfinishedFile))
+	return os.Remove(fileIn(dir, unfinishedFile))
 }
 
 // linkOrCopy creates a hard link to a file, or a copy if linking fails.
 func linkOrCopy(from, to string) error {
+	from, err := filepath.EvalSymlinks(from) // A link to a relative symbolic link would lead elsewhere.
+	if err != nil {
+		return err
+	}
 	if os.Link(from, to) == nil {
 		return nil
 	}

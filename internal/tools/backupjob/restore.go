@@ -40,7 +40,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		return fmt.Errorf("cannot find the backup: %w; specify the directory or file that \"cartwheel backup\" wrote", err)
 	}
 	if info.IsDir() {
-		path = filepath.Join(path, manifestFile)
+		path = fileIn(path, manifestFile)
 	} else if !info.Mode().IsRegular() {
 		return readArchive(path, func(r *archive.Reader) error { return j.restoreUnverified(ctx, r) })
 	}
@@ -112,7 +112,8 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 		if ctx.Err() != nil {
 			return h, nil, nil, ctx.Err()
 		}
-		file := partitionFile(filepath.Dir(path), p)
+		dir, _ := filepath.Split(path)
+		file := partitionFile(cmp.Or(dir, "."), p)
 		c, err := verifyArchive(file)
 		if err == nil && c.checksum != checksum {
 			err = fmt.Errorf("%s does not match the checksum in the backup's manifest", file)
