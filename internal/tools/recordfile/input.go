@@ -95,14 +95,25 @@ func newTextReader(in *sourceReader, encodingName string) (*textReader, error) {
 // convertCRLineEndings converts each CR to LF if the first line ends with a bare CR, as in files
 // that spreadsheets on a Mac save.
 func (t *textReader) convertCRLineEndings() error {
-	if _, err := t.Peek(1); err != nil && !errors.Is(err, io.EOF) {
-		return err
+	for { // A pipe may deliver the first line in parts.
+		buffered := t.bufferedBytes()
+		end := bytes.IndexAny(buffered, "\r\n")
+		isDecided := end >= 0 && (buffered[end] == '\n' || end+1 < len(buffered))
+		if isDecided {
+			if buffered[end] == '\r' && buffered[end+1] != '\n' {
+				t.Reader = bufio.NewReaderSize(crReader{t.Reader}, bufferBytes)
+			}
+			return nil
+		}
+
+		_, err := t.Peek(len(buffered) + 1)
+		if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
 	}
-	buffered := t.bufferedBytes()
-	if i := bytes.IndexAny(buffered, "\r\n"); i >= 0 && i+1 < len(buffered) && buffered[i] == '\r' && buffered[i+1] != '\n' {
-		t.Reader = bufio.NewReaderSize(crReader{t.Reader}, bufferBytes)
-	}
-	return nil
 }
 
 // crReader turns each CR into LF.

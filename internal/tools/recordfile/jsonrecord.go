@@ -319,6 +319,9 @@ func decodeMapField(count *fieldCount, name string, raw []byte, to any) error {
 	if err := count.add(s.commas); err != nil {
 		return err
 	}
+	if !jsontext.Value(raw).IsValid() { // Package json would alter such text without an error.
+		return fmt.Errorf("%q has a repeated name, or text that is not valid Unicode", name)
+	}
 	return decodeField(name, raw, to)
 }
 

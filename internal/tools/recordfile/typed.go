@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cartwheel/client"
 	"cartwheel/internal/base/jsonsyntax"
 )
@@ -51,7 +53,14 @@ func CheckTypedValue(t client.DataType, text []byte) error {
 	if !jsonsyntax.IsValid(text) {
 		return wrongShapeError(string(t))
 	}
-	return new(typedChecker).checkItem(string(t), appendCompact(nil, text), 1)
+	if err := new(typedChecker).checkItem(string(t), appendCompact(nil, text), 1); err != nil {
+		return err
+	}
+
+	if t == client.TypeMap && !jsontext.Value(text).IsValid() {
+		return errors.New("the name of a map field is not valid Unicode")
+	}
+	return nil
 }
 
 // typedChecker checks one value of a data type.
