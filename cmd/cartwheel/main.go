@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/base/timerslack"
 	"cartwheel/internal/cli"
+	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 )
 
@@ -28,6 +29,11 @@ func main() {
 	// terminate the process.
 	context.AfterFunc(ctx, stop)
 	code := cli.Run(ctx, version, os.Args[1:], os.Stdin, os.Stdout, stderr)
+
+	// A network file system may report a failed write only when the file is closed.
+	if err := os.Stdout.Close(); err != nil && code == 0 {
+		code = exit.Report(stderr, err)
+	}
 	logs.Flush()
 	os.Exit(code)
 }

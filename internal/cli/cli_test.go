@@ -31,24 +31,6 @@ func TestCommandsFailAgainstAMaintenancePage(t *testing.T) {
 	}
 }
 
-// A wrapper script may set a default that its caller overrides.
-func TestReadingCommandsUseTheLastPrefix(t *testing.T) {
-	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Cartwheel-Receipt", "n=3")
-		if strings.HasSuffix(r.URL.Path, "/props") || strings.HasSuffix(r.URL.Path, "/cluster") {
-			_, _ = io.WriteString(w, `{"cluster":"stub","props":{"n_val":3}}`)
-			return
-		}
-		http.Error(w, "got the prefix "+r.FormValue("prefix"), http.StatusBadRequest)
-	}))
-	for _, command := range []string{"keys b", "count b", "buckets", "export b", "watch b"} {
-		r := clitest.Run(t, "", strings.Fields(command+" --prefix= --prefix first --prefix last --endpoint "+srv.URL)...)
-		if !strings.Contains(r.Stderr, "got the prefix last") {
-			t.Errorf("%s: %+v", command, r)
-		}
-	}
-}
-
 func TestUsageErrors(t *testing.T) {
 	clitest.StartFakeNode(t)
 	host := strings.TrimPrefix(os.Getenv(config.EndpointVariable), "http://")
@@ -79,9 +61,12 @@ func TestUsageErrors(t *testing.T) {
 		{"serve --host " + host, "did you mean --http?"},
 		{"serve --seeds " + host, "did you mean --join?"},
 		{"members", `use "cartwheel cluster members"`},
-		{"bucket drop b --yes --prefix a --prefix b", "once for each prefix"},
-		{"bucket drop b --yes --prefix= --prefix b", "once for each prefix"},
-		{"restore dir --bucket b --prefix a --prefix b", "once for each prefix"},
+		{"bucket drop b --yes --prefix a --prefix b", "takes only one value"},
+		{"bucket drop b --yes --prefix= --prefix b", "takes only one value"},
+		{"restore dir --bucket b --prefix a --prefix b", "takes only one value"},
+		{"export b --prefix a --prefix b", "takes only one value"},
+		{"backup dir --bucket a --bucket b", "takes only one value"},
+		{"load b - --key a --key b", "takes only one value"},
 		{"restore dir --bucket b --prefix=", "--prefix is empty"},
 		{"restore dir --prefix a", "--prefix needs --bucket"},
 		{"snapshot save file", `use "cartwheel backup DIR"`},
@@ -210,4 +195,9 @@ func TestCompletion(t *testing.T) {
 	if got := clitest.Run(t, "", "__complete", "get", ""); got.Code != 0 || !strings.HasPrefix(got.Stdout, ":4") {
 		t.Errorf("without a node: %+v", got)
 	}
+}
+
+func TestListFlagRefusesSeveralLines(t *testing.T) {
+	r := clitest.Run(t, "", "load", "b", "-", "--numbers", "height\nwidth")
+	r.Expect(t, "two lines", exit.Usage, "", "commas instead of line breaks")
 }

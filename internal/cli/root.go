@@ -87,6 +87,7 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/ex
 		root.AddCommand(commands(cmdutil.Env{Remote: remote, Version: version})...)
 	}
 	root.SetVersionTemplate("cartwheel {{.Version}}\n")
+	refuseLostValues(root)
 	rejectUnknownHelpTopics(root)
 	root.InitDefaultCompletionCmd()
 	patchCompletionScripts(root)

@@ -128,7 +128,7 @@ See docs/operate/backup.md.`,
 		},
 	}
 	f := cmd.Flags()
-	cmdutil.AddPrefixFlag(f, &j.Prefix, "restore only the keys of --bucket that start with this `text`")
+	f.StringVar(&j.Prefix, "prefix", "", "restore only the keys of --bucket that start with this `text`")
 	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
 	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
 	f.BoolVar(&j.Fast, "fast", false, "do not throttle the restore, even if it slows down clients")

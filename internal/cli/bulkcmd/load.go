@@ -1,10 +1,8 @@
 package bulkcmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -18,7 +16,6 @@ import (
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
-	"cartwheel/internal/tools/backupjob"
 	"cartwheel/internal/tools/bulk"
 	"cartwheel/internal/tools/job"
 	"cartwheel/internal/tools/recordfile"
@@ -141,7 +138,12 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			}
 			// Larger batches could exceed a short timeout, and would store more records after an error.
 			l.GrowBatches = !cmd.Flags().Changed("batch") && l.Put.Timeout == 0 && !l.StopOnError
-			in, err := recordfile.NewReader(file, format)
+
+			var content io.Reader = file
+			if size > 0 {
+				content = &unchangedReader{file: file, want: l.FileSum}
+			}
+			in, err := recordfile.NewReader(content, format)
 			if s, ok := errors.AsType[*recordfile.Suggestion](err); ok {
 				return errors.New(formatSuggestion(cmd, inputName(args[1]), s))
 			}
@@ -176,62 +178,6 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	cmdutil.AddRequestFlags(f, &target, &l.Put.Quorum)
 	cmdutil.AddWriteFlags(f, &l.Put.Quorum)
 	return cmd
-}
-
-// openInput opens the named file, or standard input for "-". It also returns the size in bytes, or
-// -1 if the size is unknown.
-func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
-	if name == "-" {
-		return io.NopCloser(cmdutil.NewInterruptibleReader(cmd.Context(), cmd.InOrStdin())), -1, nil
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, 0, err
-	}
-	info, err := f.Stat()
-	if err != nil || info.IsDir() {
-		_ = f.Close() // the file was only read
-		if err == nil {
-			err = directoryError(name)
-		}
-		return nil, 0, err
-	}
-	if !info.Mode().IsRegular() {
-		return struct {
-			io.Reader
-			io.Closer
-		}{cmdutil.NewInterruptibleReader(cmd.Context(), f), f}, -1, nil
-	}
-	return f, info.Size(), nil
-}
-
-// checksumFile returns the checksum of a regular file without consuming it, or 0 for a stream.
-func checksumFile(ctx context.Context, input io.Reader, size int64) (uint32, error) {
-	file, isFile := input.(io.ReaderAt)
-	if !isFile || size < 0 {
-		return 0, nil
-	}
-
-	sum := crc32.NewIEEE()
-	_, err := io.Copy(sum, cmdutil.NewInterruptibleReader(ctx, io.NewSectionReader(file, 0, size)))
-	return sum.Sum32(), err
-}
-
-// directoryError returns the error for loading a directory, which points to "cartwheel restore" if
-// the directory is a backup.
-func directoryError(name string) error {
-	if backupjob.IsBackupDir(name) {
-		return fmt.Errorf(`%s is a Cartwheel backup; use "cartwheel restore" for backups`, name)
-	}
-	return fmt.Errorf("%s is a directory", name)
-}
-
-// inputName returns the name of the input for use in messages.
-func inputName(file string) string {
-	if file == "-" {
-		return "standard input"
-	}
-	return file
 }
 
 // runLoad runs the load with a progress display, and prints the totals and the failed records. It returns an error if

@@ -28,26 +28,29 @@ func ReadInput(cmd *cobra.Command) ([]byte, error) {
 	if output.IsTerminal(in) {
 		output.Warn(cmd.ErrOrStderr(), "reading the value from the terminal; press Ctrl-D to finish")
 	}
-	data, err := io.ReadAll(io.LimitReader(readUntilCancelled(cmd.Context(), in), maxInputBytes+1))
+	data, err := io.ReadAll(io.LimitReader(ReadUntilCancelled(cmd.Context(), in), maxInputBytes+1))
 	if err == nil && len(data) > maxInputBytes {
 		return nil, exit.Usagef("the value is larger than %d MiB", maxInputBytes>>20)
 	}
 	return data, err
 }
 
-// signalGrace is how long a command waits for its own signal after a pipe has ended within a line.
-const signalGrace = 250 * time.Millisecond
+// A command waits so long for its own signal after a pipe has ended.
+const (
+	signalGrace      = 250 * time.Millisecond // within a line, which is suspicious
+	shortSignalGrace = 50 * time.Millisecond  // after a line, as nearly every input does
+)
 
 // NewInterruptibleReader wraps an input of lines so that Read returns when ctx is cancelled. It reads ahead, so the
 // caller must not use r afterwards.
 //
-// Ctrl-C ends all processes of a pipeline, and a command can see the end of its input before its own signal. If the
-// input ends within a line, the reader therefore waits for signalGrace, so that half a line is not taken for the last one.
+// Ctrl-C ends all processes of a pipeline, and a command can see the end of its input before its own signal. The
+// reader therefore waits briefly at the end, so that a part of the input is not taken for the whole.
 func NewInterruptibleReader(ctx context.Context, r io.Reader) io.Reader {
-	return readUntilCancelled(ctx, &lineEndWaiter{ctx: ctx, r: r})
+	return ReadUntilCancelled(ctx, &lineEndWaiter{ctx: ctx, r: r})
 }
 
-// lineEndWaiter delays the end of an input whose last line is unterminated.
+// lineEndWaiter delays the end of an input.
 type lineEndWaiter struct {
 	ctx        context.Context
 	r          io.Reader
@@ -60,21 +63,27 @@ func (w *lineEndWaiter) Read(p []byte) (int, error) {
 		w.withinLine = p[n-1] != '\n'
 	}
 
-	if w.withinLine && errors.Is(err, io.EOF) {
-		select {
-		case <-w.ctx.Done():
-		case <-time.After(signalGrace):
-		}
+	if !errors.Is(err, io.EOF) {
+		return n, err
+	}
+
+	grace := shortSignalGrace
+	if w.withinLine {
+		grace = signalGrace
+	}
+	select {
+	case <-w.ctx.Done():
+	case <-time.After(grace):
 	}
 	return n, err
 }
 
-// readUntilCancelled returns a reader of r whose Read returns when ctx is cancelled.
+// ReadUntilCancelled returns a reader of r whose Read returns when ctx is cancelled.
 //
 // A read from a terminal or a pipe cannot be interrupted, so a goroutine does the reading.
 // After a cancellation, that goroutine remains until r returns, which is harmless in a command that
 // is about to exit.
-func readUntilCancelled(ctx context.Context, r io.Reader) io.Reader {
+func ReadUntilCancelled(ctx context.Context, r io.Reader) io.Reader {
 	out, in := io.Pipe()
 	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
 	go func() {

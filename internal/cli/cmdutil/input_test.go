@@ -33,15 +33,15 @@ func TestInterruptibleReadsEverything(t *testing.T) {
 }
 
 // Ctrl-C can end the writer of a pipe before the signal reaches the reader.
-func TestLateSignalInterruptsOnlyAnUnterminatedLine(t *testing.T) {
-	for text, want := range map[string]error{"a\nhal": context.Canceled, "a\nwhole\n": nil, "": nil} {
+func TestLateSignalInterruptsTheEndOfAPipe(t *testing.T) {
+	for text, grace := range map[string]time.Duration{"a\nhal": signalGrace, "a\nwhole\n": shortSignalGrace, "": shortSignalGrace} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			time.AfterFunc(signalGrace/2, cancel)
+			time.AfterFunc(grace/2, cancel)
 
-			if _, err := io.ReadAll(NewInterruptibleReader(ctx, strings.NewReader(text))); !errors.Is(err, want) {
-				t.Errorf("%q: got %v, want %v", text, err, want)
+			if _, err := io.ReadAll(NewInterruptibleReader(ctx, strings.NewReader(text))); !errors.Is(err, context.Canceled) {
+				t.Errorf("%q: got %v", text, err)
 			}
 		})
 	}
