@@ -82,7 +82,12 @@ func (c *Cluster) waitForConvergence(h *History) map[ring.Key]vclock.Object {
 	// Try several times, because stale gossip may still mark a member as down long after its
 	// return.
 	for range 3 {
-		if !c.waitForWithin(waitTimeout, "convergence", func() string { final, reason = c.readIfConverged(h); return reason }) {
+		converged := func() string {
+			c.acknowledgeCertainLosses()
+			final, reason = c.readIfConverged(h)
+			return reason
+		}
+		if !c.waitForWithin(waitTimeout, "convergence", converged) {
 			return nil
 		}
 		time.Sleep(stableFor)

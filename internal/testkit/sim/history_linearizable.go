@@ -234,7 +234,6 @@ func (g *registers) finish() LinearizableStats {
 // awaitReaping fails the test unless all tombstones, placeholders and expired values are reaped.
 // Every key must then be served again, with versions above those from before.
 func (g *registers) awaitReaping() {
-	g.c.acknowledgeLosses() // The cluster reaps nothing while a total loss awaits its restore.
 	g.c.leapClocks(maxClockSkew + requestTableLife)
 	if g.c.waitForWithin(waitTimeout, "the reaping of linearizable keys", func() string { return g.findDivergence(true) }) {
 		g.requireService()

@@ -133,11 +133,17 @@ func (r *recovery) acknowledge(reports []dataloss.Incident) {
 	}
 }
 
-// acknowledgeLosses acknowledges all data-loss reports that the running members have.
-func (c *Cluster) acknowledgeLosses() {
+// acknowledgeCertainLosses acknowledges the reports of lost replicas, which can keep the cluster from reaping.
+func (c *Cluster) acknowledgeCertainLosses() {
 	for _, i := range c.activeMachines() {
-		if n, _ := c.runningNode(i); n != nil && len(n.DataLoss()) > 0 {
-			c.acknowledge(i, n.DataLoss())
+		n, _ := c.runningNode(i)
+		if n == nil || n.Ready() != nil {
+			continue
+		}
+
+		isUncertain := func(report dataloss.Incident) bool { return report.Risk.Severity != dataloss.Certain }
+		if reports := slices.DeleteFunc(slices.Clone(n.DataLoss()), isUncertain); len(reports) > 0 {
+			c.acknowledge(i, reports)
 		}
 	}
 }
