@@ -122,6 +122,11 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	s.refreshRootHashes(ctx, sv, slices.MaxFunc(nVals, coverage.ByReplicas(v.Ring)))
 	for { // Each retry excludes at least one member.
 		members, hashes, shortfall := sv.chooseSources(nVals)
+		if shortfall != "" && q.Bucket == "" { // The buckets of benchmarks are not worth a failure.
+			nVals = levelsOf(s.cfg.Properties.Set().InUse())
+			members, hashes, shortfall = sv.chooseSources(nVals)
+		}
+
 		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket), Removed: removedMembers(v.Ring)}
 		if shortfall != "" {
 			// If the request has timed out, do not report a gap, because the owners may be readable
@@ -160,6 +165,15 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		}
 		return q.encodePage(h, block)
 	}
+}
+
+// levelsOf returns the distinct n_vals of the properties, in ascending order.
+func levelsOf(all []props.Properties) (nVals []int) {
+	for _, p := range all {
+		nVals = append(nVals, p.NVal)
+	}
+	slices.Sort(nVals)
+	return slices.Compact(nVals)
 }
 
 // encodePage returns the response to the query, and warns if that page may miss writes.

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"net/http"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/tools/backupjob"
 	"cartwheel/node"
 )
 
@@ -85,4 +87,23 @@ func TestRestoreThatOnlyComparesIsNotThrottled(t *testing.T) {
 			t.Errorf("the restore took %v, and its repeat %v", took[0], took[1])
 		}
 	})
+}
+
+func TestOnlyARealBucketWithOneReplicaFailsABackupWhileAMemberIsDown(t *testing.T) {
+	for bucket, wantError := range map[string]bool{"bench-throwaway-0123abcd-n1": false, "real": true} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			nodes[0].SetProps(http.StatusNoContent, bucket, `{"n_val":1}`)
+			nodes[0].Put("k", "v")
+			env.AwaitInSync(nodes)
+			nodes[2].Stop()
+			env.AwaitDown(nodes[:2], nodes[2])
+
+			j := nodes[0].BackupJob()
+			err := j.Backup(t.Context(), filepath.Join(env.Dir, "backup"), "")
+			if (err != nil) != wantError || err == nil && j.Progress().Counts[backupjob.Objects] != 1 {
+				t.Errorf("%s: the backup has ended with %v and %v", bucket, err, j.Progress().Counts)
+			}
+		})
+	}
 }
