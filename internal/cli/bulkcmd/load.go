@@ -240,6 +240,9 @@ func runLoad(cmd *cobra.Command, remote *connect.Remote, l *bulk.Loader, in bulk
 		return fmt.Errorf("%s, after %v: %w", name, last, err)
 	case failed > 0:
 		return fmt.Errorf("%s: %d of %s could not be stored", name, failed, output.Plural(p.Counts[bulk.RecordsRead], "record"))
+	case in.Bytes() == 0:
+		output.Warn(stderr, "cartwheel: %s is empty; the program that has written it may have failed, or found nothing", name)
+		return exit.Code(exit.Partial)
 	}
 	return remote.CheckComplete()
 }

@@ -37,3 +37,11 @@ func TestLoadFailsIfItsFileShrinks(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestLoadOfNothingIsPartial(t *testing.T) {
+	clitest.StartFakeNode(t)
+
+	if got := clitest.Run(t, "", "load", "b", "-"); got.Code != exit.Partial || !strings.Contains(got.Stderr, "is empty") {
+		t.Errorf("%+v", got)
+	}
+}
