@@ -49,6 +49,7 @@ func (n *Node) handshakePosition() transport.Position {
 // until that metadata has been fetched. The transport calls onHandshake before it exchanges any
 // request with the member.
 func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
+	n.clocks.MemberConnected()
 	for newest := n.newestRingVersion.Load(); pos.RingVersion > newest && !n.newestRingVersion.CompareAndSwap(newest, pos.RingVersion); {
 		newest = n.newestRingVersion.Load()
 	}

@@ -81,7 +81,7 @@ type Node struct {
 	transport *transport.Transport
 	endpoints *rpc.Server // serves the requests of other nodes
 	peers     rpc.Client  // sends requests to other nodes
-	clocks    *clocks.Watch
+	clocks    *clocks.Clock
 
 	// Membership and the ring (join.go, membership.go, ring.go).
 	bootstrapper      *membership.Bootstrapper
@@ -173,8 +173,8 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		// Security comes first, so that a wrong file is reported at once and leaves no data directory.
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
-		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness, n.openActors,
-		n.openClocks, n.openStability,
+		n.openClocks, n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness,
+		n.openActors, n.openStability,
 		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,

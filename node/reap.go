@@ -72,9 +72,9 @@ func (n *Node) newReaper() *reap.Reaper {
 	return reap.New(wire(n, reap.Config{
 		View: n.clusterView, Call: n.peers.Call, Store: n.store, Counts: r.reapCounts, Epochs: r.reapEpochs, Grace: &r.grace,
 		Local: reapRepairState{n}, Wait: r.throttle.Wait, Quarantine: recovery.NewQuarantine(n.dir.AccessPath(), n.clusterView, n.log).Add,
-		Settle: n.settleKey, After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, ConfirmedTime: n.clocks.ConfirmedTime, Logger: n.log,
+		Settle: n.settleKey, After: n.cfg.ReapAfter, Now: n.clocks.Now, RemovalTime: n.clocks.RemovalTime, Logger: n.log,
 		AwaitsRestore: n.losses.HasEmptiedPartitions,
-	}, "Now"))
+	}))
 }
 
 // settleTimeout limits a Paxos round that the reaper has asked for.

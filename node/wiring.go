@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"cartwheel/internal/cluster"
 )
 
 // wiring lists what the node has given to its components. Many components accept a nil dependency,
@@ -55,6 +57,8 @@ func isNilDependency(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Func, reflect.Pointer:
 		return v.IsNil()
+	case reflect.Struct:
+		return v.Type() == reflect.TypeFor[cluster.Clock]() && v.IsZero()
 	case reflect.Interface:
 		return v.IsNil() || isNilDependency(v.Elem())
 	}

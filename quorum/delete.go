@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"time"
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
@@ -53,7 +52,7 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 	if result.Session, result.Receipt = read.Session, read.Receipt; err != nil {
 		return result, false, err
 	}
-	now := time.Now()
+	now := p.core.route.view.Clock.Now()
 	mustWrite = read.Object.Lives(now, false) // Expired values count as absent, because no reader can see them.
 	if w.Update == nil {
 		w.Context, result.NotFound = read.Object.Context(), !mustWrite

@@ -136,7 +136,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	for _, replica := range replicas {
 		// The ring may have changed since this function read it.
 		if i := replica.Member; i >= 0 && i < len(members) {
-			owner := newOwnerView(members[i], s.Members[members[i].UUID].Alive, replica)
+			owner := newOwnerView(members[i], s.Members[members[i].UUID].Alive, replica, g.cfg.Clock.Now())
 			if bucket.Consistent {
 				owner.showRegister(replica)
 			}
@@ -153,7 +153,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 
 // newOwnerView describes an owner's replica of a key for the response of getExplain: its digest,
 // vector clock and siblings, or else that it is missing or could not be read.
-func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
+func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica, now time.Time) ownerView {
 	v := ownerView{Name: m.Name, UUID: m.UUID, Alive: alive}
 	if c.Err != nil {
 		v.Error = c.Err.Error()
@@ -169,7 +169,7 @@ func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 			v.Clock = append(v.Clock, newDotView(d))
 		}
 	}
-	for _, s := range c.Object.At(time.Now()).Siblings {
+	for _, s := range c.Object.At(now).Siblings {
 		v.Siblings = append(v.Siblings, siblingView{VTag: s.Dot.Tag(), Dot: newDotView(s.Dot), Time: s.Time.Wall(),
 			Deleted: s.Deleted, Expires: keyops.FormatExpiry(s.Expiry), ContentType: s.ContentType, Bytes: len(s.Value)})
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -22,7 +23,7 @@ func TestDigestShowsDifferentValuesWithOneDot(t *testing.T) {
 	digest := func(value string) string {
 		dot := vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 1}
 		o := vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, Value: []byte(value)}}}
-		return newOwnerView(ring.Member{}, true, quorum.OwnerReplica{Object: o}).Digest
+		return newOwnerView(ring.Member{}, true, quorum.OwnerReplica{Object: o}, time.Now()).Digest
 	}
 	if anna, again, bert := digest("anna"), digest("anna"), digest("bert"); len(anna) != 16 || anna != again || anna == bert {
 		t.Errorf("the digests of anna, anna and bert are %s, %s and %s", anna, again, bert)

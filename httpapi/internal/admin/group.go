@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/server/web"
@@ -26,6 +27,7 @@ type Coordinator interface {
 // names, and says which of them may be nil.
 type Config struct {
 	Node        Node
+	Clock       cluster.Clock
 	Coordinator Coordinator
 	Properties  interface{ Set() *props.Set }
 	Changes     Changes

@@ -57,9 +57,9 @@ type Background struct {
 // for the limit maxLists.
 func (g *Group) addDropRoutes(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}", Handler: g.dropBucket,
-		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams})
+		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams, UsesTime: true})
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}/keys", Handler: g.dropPrefix,
-		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams})
+		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams, UsesTime: true})
 }
 
 var dropParams = []string{"confirm", "prefix", "before", "timeout"}
@@ -161,7 +161,7 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 				name, strings.Join(dropParams, ", ")))
 		}
 	}
-	d := &drop{group: g, bucket: bucket, prefix: q.Get("prefix"), before: vclock.TimeOf(time.Now()).Wall()}
+	d := &drop{group: g, bucket: bucket, prefix: q.Get("prefix"), before: vclock.TimeOf(g.cfg.Clock.Now()).Wall()}
 	if q.Has("prefix") && !hasValidPrefix(q) {
 		return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("prefix query parameter must be given once, with 1 to %d bytes; "+
 			"omit it only to delete all keys in the bucket", web.MaxNameBytes))
@@ -413,7 +413,7 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 	}
 	c := d.group.cfg.Background.Coordinator
 	got, err := d.readKey(ctx, key, read)
-	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {
+	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(d.group.cfg.Clock.Now(), false) {
 		return false, err
 	}
 	d.unchargedBytes.Add(int64(got.Object.Size()))

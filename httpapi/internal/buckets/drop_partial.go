@@ -19,7 +19,7 @@ func (d *drop) keeps(written vclock.Time) bool {
 		return false
 	}
 
-	if time.Until(written.Wall()) > toleratedSkew {
+	if written.Wall().Sub(d.group.cfg.Clock.Now()) > toleratedSkew {
 		d.keptFutureKeys.Store(true)
 	}
 	return true

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
@@ -56,6 +57,7 @@ type Config struct {
 	NotReady func() string
 	// Timeout limits each read and delete of a drop.
 	Timeout time.Duration
+	Clock   cluster.Clock
 	Logger  *slog.Logger
 }
 

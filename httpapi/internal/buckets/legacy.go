@@ -12,7 +12,7 @@ import (
 func (g *Group) RegisterLegacy(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getLegacyBucket,
 		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules, Source: web.FromMetadata})
-	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
+	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps, UsesTime: true,
 		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getList,
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules, Scans: true})

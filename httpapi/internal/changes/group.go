@@ -75,6 +75,6 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.memory.init(&rt.ResponseBudget, g.cfg.MaxEventBytes)
 	for _, method := range [...]string{http.MethodGet, http.MethodPost} {
 		rt.AddTyped(web.Route{Method: method, Path: "/buckets/{bucket}/changes", Handler: g.serveFeed,
-			Op: opChanges, Permission: web.ReadBucket, Query: queryRules})
+			Op: opChanges, Permission: web.ReadBucket, Query: queryRules, UsesTime: true})
 	}
 }

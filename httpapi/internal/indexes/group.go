@@ -77,7 +77,7 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	for _, path := range [...]string{"/buckets/{bucket}/index/{field}/{term}", "/buckets/{bucket}/index/{field}/{from}/{to}"} {
 		rt.AddTyped(web.Route{Method: http.MethodGet, Path: path, Handler: g.getQuery,
-			Op: opIndex, Permission: web.ReadBucket, Query: queryRules, Scans: true})
+			Op: opIndex, Permission: web.ReadBucket, Query: queryRules, Scans: true, UsesTime: true})
 	}
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/index", Handler: g.getStatus,
 		Op: opIndex, Permission: web.ReadBucket, Query: statusRules, Source: web.FromMetadata})

@@ -27,6 +27,7 @@ var responseOfCode = map[keyops.Code]web.Error{
 	keyops.RequestIDReused: {Status: http.StatusUnprocessableEntity, Reason: web.BadHeader},
 	keyops.Unavailable:     {Status: http.StatusServiceUnavailable, Reason: web.Unavailable, Retry: true},
 	keyops.Overloaded:      {Status: http.StatusServiceUnavailable, Reason: web.Overloaded, Retry: true},
+	keyops.NotReady:        {Status: http.StatusServiceUnavailable, Reason: web.Unavailable, Retry: true, Code: "not_ready"},
 
 	keyops.UnsupportedEncoding: {Status: http.StatusUnsupportedMediaType, Reason: web.BadHeader},
 }

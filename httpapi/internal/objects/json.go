@@ -3,7 +3,6 @@ package objects
 import (
 	"bufio"
 	"net/http"
-	"time"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
@@ -36,7 +35,7 @@ func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Erro
 		v.Visible = []vclock.Sibling{*picked}
 	}
 	conditions.etag = v.ETag()
-	switch status := checkReadConditions(h, conditions, time.Now); status {
+	switch status := checkReadConditions(h, conditions, q.Config.Clock.Now); status {
 	case 0:
 		return q.sendObjectJSON(http.StatusOK)
 	case http.StatusNotModified:

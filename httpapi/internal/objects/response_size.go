@@ -2,7 +2,6 @@ package objects
 
 import (
 	"net/http"
-	"time"
 
 	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
@@ -70,7 +69,7 @@ func (q *Request) singleValueBytes(whole int64) int64 {
 	if isCompressed && !q.c.FormatJSON {
 		current.gzipETag = gzipTag(current.etag)
 	}
-	if checkReadConditions(h, current, time.Now) != 0 {
+	if checkReadConditions(h, current, q.Config.Clock.Now) != 0 {
 		return 0
 	}
 

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"cartwheel/internal/base/stabletext"
 	"cartwheel/internal/data/backup/archive"
@@ -45,7 +44,7 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 		return nil, err
 	}
 	return archive.Encode(archive.Header{
-		Cluster: v.Ring.Realm(), Time: time.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
+		Cluster: v.Ring.Realm(), Time: v.Clock.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
 		Removed: removedMembers(v.Ring),
 	})
 }

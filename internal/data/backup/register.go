@@ -125,7 +125,7 @@ func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums 
 			members = append(members, v.UUID(m))
 		}
 	}
-	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, register.NextFloor(highest, time.Now())+restoreLead)
+	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, register.NextFloor(highest, v.Clock.Now())+restoreLead)
 	isRaised := func(m int) bool { return slices.Contains(raised, v.UUID(m)) }
 	if slices.ContainsFunc(quorums, func(q register.Quorum) bool { return !q.IsMet(isRaised) }) {
 		return errors.New("too few owners of the linearizable keys are available")

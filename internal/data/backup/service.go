@@ -102,7 +102,8 @@ type Config struct {
 	// called.
 	HoldReaping func() (release func())
 
-	// MayStepBack is passed to the [vclock.HybridClock] that gives revived values their timestamps. It may be nil.
+	// Now and MayStepBack are passed to the [vclock.HybridClock] that gives revived values their timestamps. Both may be nil.
+	Now         func() time.Time
 	MayStepBack func(now, last time.Time) bool
 }
 
@@ -129,7 +130,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	return &Service{
 		cfg:           cfg,
-		clock:         vclock.HybridClock{MayStepBack: cfg.MayStepBack},
+		clock:         vclock.HybridClock{Wall: cfg.Now, MayStepBack: cfg.MayStepBack},
 		pageSem:       make(semaphore, maxConcurrentPages),
 		restoreSem:    make(semaphore, maxConcurrentPages),
 		largeBlockSem: make(semaphore, 1),

@@ -42,6 +42,9 @@ func (r *round) run(key ring.Key) (err error) {
 		return err
 	}
 	defer r.s.end(r.route)
+	if err := r.view.Clock.Confirm(); err != nil {
+		return err
+	}
 	if !slices.Contains(r.owners, r.view.Self) {
 		return errors.New("this node no longer owns the key")
 	}

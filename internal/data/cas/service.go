@@ -45,7 +45,7 @@ type Config struct {
 	Store Store
 	Call  cluster.Call
 	Grace *cluster.Grace // held while a state is in memory or in a message
-	// Now returns the wall-clock time for expiry and for the stamps of requests. The default is time.Now.
+	// Now returns the cluster's time for expiry and for the stamps of requests. The default is time.Now.
 	Now func() time.Time
 	// MayHaveLostPromises reports whether the store has lost data and has not raised its floor since. The default is false.
 	MayHaveLostPromises func() bool

@@ -3,7 +3,6 @@ package keyops
 import (
 	"context"
 	"encoding/hex"
-	"time"
 
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -54,7 +53,7 @@ func (op *Op) delete(ctx context.Context) error {
 			return ErrNotFound
 		}
 	}
-	if isOutdatedDelete(&del, state, done.Written, time.Now()) {
+	if isOutdatedDelete(&del, state, done.Written, op.now()) {
 		op.warn(replayWarning)
 	}
 	return nil

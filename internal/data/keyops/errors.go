@@ -34,6 +34,7 @@ const (
 	Unavailable
 	Overloaded
 	UnsupportedEncoding
+	NotReady // the node's time is unconfirmed, and the operation has had no effect
 )
 
 var (

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/attempt"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
@@ -18,14 +19,14 @@ const NeverExpires = "never"
 // computeExpiry returns when the value of a put expires, in Unix milliseconds, or 0 for never. If
 // both the client's text and the bucket's ttl are set, the earlier time applies. The result is an absolute
 // time, so that hinted handoff and repair cannot extend a value's life.
-func computeExpiry(text string, ttl time.Duration) (int64, error) {
+func (op *Op) computeExpiry(text string, ttl time.Duration) (int64, error) {
 	if text == NeverExpires {
 		text = ""
 	}
 	if text == "" && ttl == 0 {
 		return 0, nil
 	}
-	now := time.Now()
+	now := op.now()
 	expires := now.Add(ttl)
 	if text != "" {
 		requested, ok := parseExpires(text, now)
@@ -48,21 +49,21 @@ func (op *Op) rejectPastExpiry() error {
 		return nil
 	}
 
-	now := time.Now()
+	now := op.now()
 	requested, isValid := parseExpires(op.Expires, now)
 	if !isValid || requested.After(now) { // computeExpiry reports an invalid time.
 		return nil
 	}
-	return reject(InvalidOption, "the expiry time has passed, because this node's clock shows "+now.UTC().Format(time.RFC3339)+
+	return reject(InvalidOption, "the expiry time has passed, because the cluster's clock shows "+now.UTC().Format(time.RFC3339)+
 		", so this request has changed nothing; send a later time or a duration such as +90s, or use DELETE to remove the value\n")
 }
 
 // computeUpdateExpiry is like computeExpiry for an update, in which 0 keeps the value's expiry time.
-func computeUpdateExpiry(text string, ttl time.Duration) (int64, error) {
+func (op *Op) computeUpdateExpiry(text string, ttl time.Duration) (int64, error) {
 	if text == NeverExpires && ttl == 0 {
 		return crdt.Never, nil
 	}
-	return computeExpiry(text, ttl)
+	return op.computeExpiry(text, ttl)
 }
 
 // parseExpires parses an RFC 3339 time, or a duration after now such as "+90s". It rejects "+0" and
@@ -130,11 +131,11 @@ func (op *Op) noteExpiry(expiry int64) {
 // hideExpired returns the view's object with its expired values turned into tombstones, and records
 // them in v. It is the view's only reading of the clock, so that conditions, sibling merging and
 // the response agree.
-func (v *View) hideExpired() vclock.Object {
+func (v *View) hideExpired(clock cluster.Clock) vclock.Object {
 	if !v.Object.Expires() {
 		return v.Object
 	}
-	now := time.Now()
+	now := clock.Now()
 	o := v.Object.At(now)
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; s.Deleted && !v.Object.Siblings[i].Deleted {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/register"
@@ -42,7 +41,7 @@ func (op *Op) getTyped(ctx context.Context) error {
 	if err := op.readResult(ctx); err != nil {
 		return err
 	}
-	if op.Result.Typed, err = crdt.Read(t, op.Result.Object, time.Now()); err != nil {
+	if op.Result.Typed, err = crdt.Read(t, op.Result.Object, op.now()); err != nil {
 		return reject(WrongDataType, err.Error()+"\n")
 	}
 	return nil
@@ -69,7 +68,7 @@ func (op *Op) ViewOfStored(object vclock.Object) (View, error) {
 	if err != nil {
 		return v, fmt.Errorf("a key of the bucket %.64q cannot be read: %w", op.Key.Bucket, err)
 	}
-	if state.Value == nil || state.Value.HasExpired(time.Now()) {
+	if state.Value == nil || state.Value.HasExpired(op.now()) {
 		state.Value = nil
 	} else {
 		v.Version = strconv.FormatUint(state.Version, 10)
@@ -84,7 +83,7 @@ const manySiblings = 50
 // warnOfManySiblings warns before a key refuses writes. A client whose reads merge the siblings has no other way to notice them.
 func (op *Op) warnOfManySiblings() {
 	if o := op.Result.Object; len(o.Siblings) >= manySiblings && !op.Options.Lossy && op.Bucket.DataType == crdt.None {
-		if len(o.At(time.Now()).Shown()) >= manySiblings { // The text has no count, so that a client can print it once.
+		if len(o.At(op.now()).Shown()) >= manySiblings { // The text has no count, so that a client can print it once.
 			op.warn(fmt.Sprintf("This key has at least %d siblings, and refuses writes when it has too many; write it with the context of a read.", manySiblings))
 		}
 	}

@@ -60,7 +60,7 @@ func (op *Op) runLinearizable(ctx context.Context) (err error) {
 		}
 	}
 	ttl := op.Bucket.TTL
-	outlivesTTL := ttl != 0 && request.Value.Expiry > time.Now().Add(ttl).UnixMilli()
+	outlivesTTL := ttl != 0 && request.Value.Expiry > op.now().Add(ttl).UnixMilli()
 	response, err := op.sendLinearizable(ctx, request)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (op *Op) prepareLinearizableWrite(q *cas.Request) (conditions VersionCondit
 			limit = 0
 		}
 		q.Value = register.Value{ContentType: op.ContentType, Meta: op.Meta, Body: body}
-		q.Value.Expiry, err = computeExpiry(op.Expires, limit)
+		q.Value.Expiry, err = op.computeExpiry(op.Expires, limit)
 	}
 	q.ID, q.Attempt, q.Conditions = op.RequestID, op.Attempt, conditions.list
 	return conditions, err
@@ -120,9 +120,9 @@ func (op *Op) prepareLinearizableWrite(q *cas.Request) (conditions VersionCondit
 // be created, which could never be removed again.
 func (op *Op) sendLinearizable(ctx context.Context, q cas.Request) (response cas.Response, err error) {
 	if op.IsTypeMissing() {
-		request := register.Request{Kind: q.Kind, Conditions: q.Conditions, ID: q.ID, MayBeRepeated: op.mayBeRetry(), Stamp: time.Now().UnixMilli()}
+		request := register.Request{Kind: q.Kind, Conditions: q.Conditions, ID: q.ID, MayBeRepeated: op.mayBeRetry(), Stamp: op.now().UnixMilli()}
 		var unchanged bool
-		if response.Result, unchanged = new(register.State).ResultWithoutChange(&request, time.Now()); !unchanged {
+		if response.Result, unchanged = new(register.State).ResultWithoutChange(&request, op.now()); !unchanged {
 			return response, ErrTypeMissing
 		}
 	} else if response, err = op.Config.Linearizable.Do(ctx, q); err != nil {
@@ -155,7 +155,7 @@ func (op *Op) showVersion(v *View, version uint64, value *register.Value) {
 // A retry keeps the expiry of its first attempt, which is earlier than its own. The holder of a lease must not be told the
 // later time, so a possible retry reads the key. If the key no longer has the version, the result has no expiry.
 func (op *Op) storedValue(ctx context.Context, value register.Value, version uint64) register.Value {
-	value.Time = vclock.TimeOf(time.Now())
+	value.Time = vclock.TimeOf(op.now())
 	if !op.mayBeRetry() || value.Expiry == 0 && !op.ReturnBody {
 		return value
 	}

@@ -82,6 +82,9 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		}
 		return writeSuperseded, got, err
 	case !read.IsOptional:
+		if err = op.checkTimeFor(got.Object); err != nil {
+			return writeNew, got, err
+		}
 		current := op.view(got.Object, got.Receipt)
 		if err = op.checkCurrent(current, why); err != nil {
 			op.Result.View = current

@@ -127,7 +127,7 @@ func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 	}
 	op.Result.Symptom = ageing.Of(done.Object, op.Config.MaxDataTypeBytes)
 	op.advanceSession(done.Object)
-	if mayBeReplay(put) && isOutdatedReplay(put, done.Object, time.Now()) {
+	if mayBeReplay(put) && isOutdatedReplay(put, done.Object, op.now()) {
 		op.warn(replayWarning)
 	}
 	if op.Session != nil && op.ReturnBody {

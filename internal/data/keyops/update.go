@@ -3,7 +3,6 @@ package keyops
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
@@ -24,7 +23,7 @@ func (op *Op) update(ctx context.Context) error {
 	if put.Update, err = op.Source.ParseUpdate(t, body); err != nil {
 		return err
 	}
-	if put.Expiry, err = computeUpdateExpiry(op.Expires, op.Bucket.TTL); err != nil {
+	if put.Expiry, err = op.computeUpdateExpiry(op.Expires, op.Bucket.TTL); err != nil {
 		return err
 	}
 	if op.IsTypeMissing() {
@@ -71,7 +70,7 @@ func (op *Op) warnOfCaveats(caveats crdt.Caveats) {
 func (op *Op) showUpdated(t crdt.Type, behindSession bool) {
 	const noValue = "The update succeeded, but there is no value to return, because "
 	r := &op.Result
-	switch value, err := crdt.Read(t, r.Object, time.Now()); {
+	switch value, err := crdt.Read(t, r.Object, op.now()); {
 	case behindSession:
 		op.warn(noValue + "this node could not read the writes that the session has seen; read the key later or at another node.")
 	case err != nil:

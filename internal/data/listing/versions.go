@@ -20,7 +20,7 @@ func EncodeVersions(o vclock.Object) []byte {
 
 // IsLive reports whether a read that merged these replicas of a key would return a value now. Each
 // element of versions comes from [EncodeVersions].
-func IsLive(versions []string, lastWriteWins bool) (bool, error) {
+func IsLive(versions []string, lastWriteWins bool, now time.Time) (bool, error) {
 	var merged vclock.Object
 	for _, encoded := range versions {
 		o, err := vclock.DecodeObject([]byte(encoded))
@@ -29,5 +29,5 @@ func IsLive(versions []string, lastWriteWins bool) (bool, error) {
 		}
 		merged, _ = vclock.MergeOrLater(merged, o)
 	}
-	return merged.Lives(time.Now(), lastWriteWins), nil
+	return merged.Lives(now, lastWriteWins), nil
 }

@@ -25,14 +25,15 @@ type Files interface {
 	Append(name string, data []byte) error
 }
 
-// StoreConfig configures a [Store]. Only MayStepBack is optional.
+// StoreConfig configures a [Store]. Only Now and MayStepBack are optional.
 type StoreConfig struct {
 	Files    Files
 	Node     string   // this node's uuid
 	Defaults Defaults // N applies until [Store.Reopen], and always to names that are not keys
 	OnChange func()   // called after each change of the Set
 
-	// MayStepBack is passed to the [vclock.HybridClock] that gives changes their timestamps. It may be nil.
+	// Now and MayStepBack are passed to the [vclock.HybridClock] that gives changes their timestamps.
+	Now         func() time.Time
 	MayStepBack func(now, last time.Time) bool
 }
 
@@ -78,7 +79,7 @@ func (s *Store) Reopen(defaultN int) error {
 		Save:     s.saveSnapshot,
 		Append:   func(line []byte) error { return s.cfg.Files.Append(LogFile, line) },
 		Log:      log,
-		Clock:    &vclock.HybridClock{MayStepBack: s.cfg.MayStepBack},
+		Clock:    &vclock.HybridClock{Wall: s.cfg.Now, MayStepBack: s.cfg.MayStepBack},
 	}, snapshot)
 	if err != nil {
 		return fmt.Errorf("bucket properties: %w; if %s or %s is corrupt, move it out of the data directory, and the node will fetch the "+

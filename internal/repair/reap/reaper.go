@@ -44,11 +44,10 @@ type Config struct {
 	// Interval is the time between two checks for due records. The default is After, limited to
 	// between 1 s and 20 s.
 	Interval time.Duration
-	Now      func() time.Time // the wall clock
+	Now      func() time.Time // the cluster's time
 	Logger   *slog.Logger
-	// ConfirmedTime returns the time by which records may be dropped without a round when the wall
-	// clock shows now. If it is nil, the wall clock is trusted.
-	ConfirmedTime func(now time.Time) time.Time
+	// RemovalTime returns the time by which records may be removed, or the Unix epoch if that time is unknown. The default is Now.
+	RemovalTime func() time.Time
 	// AwaitsRestore reports whether partitions have lost all their replicas, and the report is not acknowledged yet. The node
 	// then objects to all rounds, so that a restore can take every missing key for lost.
 	AwaitsRestore func() bool
@@ -105,11 +104,11 @@ func New(cfg Config) *Reaper {
 	cfg.After = cmp.Or(cfg.After, DefaultAfter)
 	cfg.Interval = cmp.Or(cfg.Interval, min(max(cfg.After, time.Second), 20*time.Second))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if cfg.ConfirmedTime == nil {
-		cfg.ConfirmedTime = func(now time.Time) time.Time { return now }
-	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.RemovalTime == nil {
+		cfg.RemovalTime = cfg.Now
 	}
 	return &Reaper{
 		cfg: cfg, started: time.Now(), cooldowns: map[uint16]cooldown{},
@@ -186,11 +185,11 @@ func (r *Reaper) CanDropByTTL(name string, o vclock.Object) bool {
 
 func (r *Reaper) nowMillis() int64 { return r.cfg.Now().UnixMilli() }
 
-func (r *Reaper) confirmedMillis() int64 { return r.cfg.ConfirmedTime(r.cfg.Now()).UnixMilli() }
+func (r *Reaper) confirmedMillis() int64 { return r.cfg.RemovalTime().UnixMilli() }
 
 // dueCutoff returns the latest due time, in Unix milliseconds, with which a record may be reaped
-// according to the local clock.
-func (r *Reaper) dueCutoff() int64 { return r.nowMillis() - r.cfg.After.Milliseconds() }
+// according to this node.
+func (r *Reaper) dueCutoff() int64 { return r.confirmedMillis() - r.cfg.After.Milliseconds() }
 
 // isLeader reports whether this node leads the rounds of a partition. The leader is the first
 // owner, which owns the partition for every n_val.

@@ -126,7 +126,7 @@ func (s search) examine(key storage.Key, o vclock.Object, isOutline bool) {
 		counts.updatePartition(s.partition, func(t *partitionCounts) { t.selected[key.Name] = true })
 		return
 	}
-	e.Due = min(e.Due, recheckTime(o, s.nowMillis()))
+	e.Due = min(e.Due, recheckTime(o, s.confirmedMillis()))
 	counts.updatePartition(s.partition, func(t *partitionCounts) { counts.addCandidateLocked(t, key.Name, e) })
 }
 

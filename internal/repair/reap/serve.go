@@ -77,6 +77,8 @@ func (r *Reaper) serveStep(ctx context.Context, view *cluster.View, request []by
 		// Clients that waited for this node retry their requests now, however old those requests
 		// are.
 		v.Objection = fmt.Sprintf("was started less than %v ago", wait)
+	} else if v.Now == 0 {
+		v.Objection = "has a clock that the other members have not confirmed"
 	}
 	if v.Objection == "" {
 		var hinted []int
@@ -175,7 +177,7 @@ func (r *Reaper) currentVote(byKey bool) vote {
 	view := r.cfg.View()
 	v := vote{
 		Run: r.cfg.Store.Run(), Owners: ownersVersionOf(view), StoreEpoch: r.cfg.Store.ReapNumber(),
-		Now: r.nowMillis(), Cutoff: r.dueCutoff(),
+		Now: r.confirmedMillis(), Cutoff: r.dueCutoff(),
 	}
 	v.Hints = r.hintCount() // This must be read before HandedOff.
 	if v.Objection, v.HandedOff = r.cfg.Local.CheckMisplaced(); v.Hints > 0 && !byKey {

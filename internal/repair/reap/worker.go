@@ -1,8 +1,6 @@
 package reap
 
 import (
-	"time"
-
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/base/worker"
 )
@@ -15,7 +13,7 @@ func (r *Reaper) Worker() worker.Worker {
 func (r *Reaper) collectMetrics() []metric.Sample {
 	status, oldestAge := r.Status(), 0.0
 	if oldest := status.Leads.Oldest; !oldest.IsZero() {
-		oldestAge = max(0, time.Since(oldest).Seconds())
+		oldestAge = max(0, r.cfg.Now().Sub(oldest).Seconds())
 	}
 	return []metric.Sample{
 		metric.Gauge("tombstones", "Tombstones on this node, in the partitions that have been counted so far.", float64(status.Tombstones)),

@@ -60,6 +60,11 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 			return NotReadyBecause(err.Error() + "; send requests to that cluster\n")
 		}
 	}
+	if route.UsesTime {
+		if e := c.ConfirmTime(); e != nil {
+			return e
+		}
+	}
 	if route.Source == FromMembers {
 		if e := c.learnConsistentType(route.Op, r); e != nil {
 			return e
@@ -71,6 +76,15 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 		}
 	}
 	return rt.Confirm(r, c.runHandler(route, r))
+}
+
+// ConfirmTime returns an error unless the node knows the cluster's time, without which it can neither tell
+// which values have expired, nor order changes.
+func (c *Context) ConfirmTime() *Error {
+	if err := c.router.cfg.Clock.Confirm(); err != nil {
+		return NotReadyBecause(err.Error() + "\n")
+	}
+	return nil
 }
 
 // learnConsistentType keeps a node that has missed the creation of the built-in consistent type from reporting its keys as missing.
