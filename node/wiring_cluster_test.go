@@ -109,7 +109,7 @@ func TestWiringComparesTheClockWithTheReapEpoch(t *testing.T) {
 
 		m.Env.AwaitInSync([]*nodetest.Node{m, peer})
 		m.Stop()
-		clocks.Set(-time.Hour, m)
+		clocks.Set(-time.Hour, m, peer)
 		m = restartAlone(m)
 		wantSame(t, "the continued run with an early clock", given[status.Config](m).ContinuedRun(), 0)
 	}, clocks.Attach, nodetest.FastReaping)

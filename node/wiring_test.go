@@ -225,9 +225,6 @@ func TestWiringTellsPausesFromDistanceAndSilence(t *testing.T) {
 
 		clocks.Set(time.Hour, m)
 		wantInterruption("after a pause", true, true)
-		for name, now := range fieldsOfType[func() time.Time](m) {
-			wantSame(t, name+" follows the node's clock", now != nil && time.Until(now()) == time.Hour, true)
-		}
 		for name, duration := range fieldsOfType[func() time.Duration](m) {
 			wantSame(t, name+" includes the pause", duration() >= time.Hour, strings.HasSuffix(name, "Pause"))
 		}

@@ -142,7 +142,14 @@ const retryWindow = time.Minute
 
 // Do runs a request. Every error is an *UnavailableError.
 func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
-	start, now := time.Now(), s.cfg.Now()
+	start := time.Now()
+	if view := s.cfg.View(); view != nil {
+		if err := view.Clock.Confirm(); err != nil {
+			return Response{}, &UnavailableError{Causes: []error{err}}
+		}
+	}
+
+	now := s.cfg.Now()
 	deadline := start.Add(r.Timeout)
 
 	// The stamp is the time of arrival, because a retry may have overtaken this attempt in the queue.

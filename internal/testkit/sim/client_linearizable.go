@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"cartwheel/internal/data/cas"
@@ -112,25 +111,26 @@ func (s *registerClient) send(op *linearizable.Operation, r linearizable.Request
 
 // clockState describes the wall clocks when a node receives an attempt.
 type clockState struct {
-	skew, leap int64 // of that node
-	anySkewed  bool
+	leap int64
+	skew int64 // of the wrong machine, if that clock has been no minority
 }
 
 func (c *Cluster) clockStateAt(via int) clockState {
-	return clockState{
-		skew: c.machines[via].clock.offset.Load(), leap: c.machines[via].clock.leap.Load(),
-		anySkewed: slices.ContainsFunc(c.machines, func(m *machine) bool { return m.clock.offset.Load() != 0 }),
+	s := clockState{leap: c.machines[via].clock.leap.Load()}
+	if c.hasUnopposedClock.Load() {
+		s.skew = c.wrongMachine().clock.offset.Load()
 	}
+	return s
 }
 
 // isRetryRecognized reports whether Cartwheel promises to recognize a retry. A write without a
-// version condition needs nodes whose clocks agree. No write is recognized after its key was reaped,
-// which can happen early if clocks are wrong.
+// version condition needs a majority of right clocks. No write is recognized after its key was reaped,
+// which can happen early if most clocks leap.
 func (s *registerClient) isRetryRecognized(r linearizable.Request, first, now clockState) bool {
 	if s.c.plan.reaps {
-		return first == now && !now.anySkewed
+		return first == now && now.skew == 0
 	}
-	return r.IfVersion != 0 || first.skew == now.skew
+	return r.IfVersion != 0 || first.skew == 0 && now.skew == 0
 }
 
 // casRequest converts a request of the history, and gives it a new request id.
@@ -160,7 +160,14 @@ func (c *Cluster) attempt(via int, request cas.Request, expires bool) (lineariza
 		return linearizable.Result{Outcome: linearizable.NotApplied}, errors.New("the node is down")
 	}
 	if expires {
-		request.Value.Expiry = m.clock.now().Add(leaseDuration).UnixMilli()
+		view := n.View()
+		if view == nil {
+			return linearizable.Result{Outcome: linearizable.NotApplied}, errors.New("the node has not joined")
+		}
+		if err := view.Clock.Confirm(); err != nil {
+			return linearizable.Result{Outcome: linearizable.NotApplied}, err
+		}
+		request.Value.Expiry = view.Clock.Now().Add(leaseDuration).UnixMilli()
 	}
 	response, err := n.Linearizable().Do(context.Background(), request)
 	m.disk.freeze.waitForThaw()

@@ -197,7 +197,7 @@ func (s *replaceClient) abandonAndOverwrite(name string, rng *rand.Rand) {
 	}
 	for range 3 {
 		if k.later = send(k.final, 0); k.later != nil {
-			k.isWithinLease, k.isSkewed = k.later.start.Sub(leftAt) < maxLease, s.c.hasSkewedClocks.Load()
+			k.isWithinLease, k.isSkewed = k.later.start.Sub(leftAt) < maxLease, s.c.hasUnopposedClock.Load()
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.abandoned = append(s.abandoned, k)

@@ -12,16 +12,19 @@ import (
 	"cartwheel/vclock"
 )
 
-// Requests that scan a bucket must return the keys that a read through the same node returns, whatever the clocks of the
-// other members say. Otherwise a mirror or an export would silently lack keys.
-func TestScansUseCoordinatorsClock(t *testing.T) {
+// Requests that scan a bucket must return the keys that a read through the same node returns, whatever the clock of
+// one member says. Otherwise a mirror or an export would silently lack keys.
+func TestScansIgnoreAWrongClock(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		skew, ttl time.Duration
 		isLive    bool
+		wrong     int
 	}{
-		{"clocks ahead", 2 * longTTL, longTTL, true},
-		{"clocks behind", -time.Hour, time.Second, false},
+		{"an owner is ahead", 2 * longTTL, longTTL, true, 1},
+		{"an owner is behind", -time.Hour, time.Second, false, 1},
+		{"the coordinator is ahead", 2 * longTTL, longTTL, true, 0},
+		{"the coordinator is behind", -time.Hour, time.Second, false, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			runFeedScenario(t, longRetention, func(t *testing.T, c *Cluster) {
@@ -39,9 +42,8 @@ func TestScansUseCoordinatorsClock(t *testing.T) {
 				}
 				slices.Sort(want)
 				time.Sleep(2 * time.Second)
-				for _, m := range c.machines[1:] {
-					m.clock.offset.Store(int64(test.skew))
-				}
+				c.machines[test.wrong].clock.offset.Store(int64(test.skew))
+				time.Sleep(2 * time.Second)
 				for scan, got := range scanInEveryWay(t, c) {
 					if slices.Sort(got); !slices.Equal(got, want) {
 						t.Errorf("%s returns the %d keys %q, want %d keys", scan, len(got), got, len(want))

@@ -56,7 +56,7 @@ type Cluster struct {
 	// hasStoppedUnsynced is set once a node with durability=os has stopped with a failed store. At its next start, such
 	// a node must assume that it has lost writes.
 	hasStoppedUnsynced atomic.Bool
-	hasSkewedClocks    atomic.Bool // stays set, because timestamps from a clock that was ahead remain in the stores
+	hasUnopposedClock  atomic.Bool // a wrong clock has been no minority; stays set, because its timestamps remain in the stores
 	powerCuts          atomic.Int64
 	replicaLog         atomic.Pointer[replicaLog] // nil until startReplicaLog
 	distances          atomic.Pointer[distances]  // nil while all machines are at one site
@@ -106,6 +106,7 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 			c.setLinks(m.host, healthyLink)
 		}
 	}
+	c.mayStartWithWrongClock()
 	for i, m := range c.machines[:p.nodes] {
 		m.intent = intentMember
 		c.startNode(i)

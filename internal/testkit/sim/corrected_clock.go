@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 	"cartwheel/storage"
 )
 
-// In a clock history, one clock is hours ahead or behind, and is then corrected. Keys that are first
-// written afterwards must behave as if the clock had always been right.
+// In a clock history, one clock is seconds or hours ahead or behind, and is then corrected. During
+// and after that period, the cluster must behave as if the clock had always been right.
 
 // clockKeys is the number of keys in each check. The nodes take turns to receive their writes.
 const clockKeys = 8
@@ -25,7 +26,8 @@ const clockKeys = 8
 type clockRun struct {
 	c      *Cluster
 	rng    *rand.Rand
-	wrong  int // the machine with the wrong clock
+	wrong  int    // the machine with the wrong clock
+	period string // the prefix of the keys
 	counts map[string]int
 }
 
@@ -43,32 +45,29 @@ func runCorrectedClock(t testing.TB, seed uint64) map[string]int {
 	r.want(http.StatusNoContent, 0, http.MethodPut, "/v1/buckets/latest/props", `{"allow_mult":false}`)
 	r.want(http.StatusNoContent, 0, http.MethodPut, "/v1/buckets/lasting/props", `{"ttl":"1h"}`)
 	r.want(http.StatusNoContent, 0, http.MethodPut, "/v1/buckets/brief/props", `{"ttl":"3s"}`)
-	r.runWrongPeriod(seed%2 == 0)
+	r.writeKeys("lasting")
 
-	steps := []func(){r.checkDrop, r.checkLastWriteWins, r.checkExpiry, r.checkDeletes, r.restartAnyNode}
-	r.writeKeys("kept")
-	for _, i := range rng.Perm(len(steps)) {
-		steps[i]()
-	}
-
-	r.wantKeys(http.StatusOK, "kept")
-	r.wantKeys(http.StatusOK, "lasting")
+	r.setClockWrong(seed%2 == 0)
+	r.runChecks("wrong")
+	r.c.machines[r.wrong].clock.offset.Store(0)
+	r.runChecks("corrected")
 	return r.counts
 }
 
-// runWrongPeriod sets the clock wrong, uses the cluster, and corrects the clock.
-func (r *clockRun) runWrongPeriod(isAhead bool) {
-	r.writeKeys("lasting")
-
+// setClockWrong steps the clock, and sometimes restarts its node.
+func (r *clockRun) setClockWrong(isAhead bool) {
 	offset := time.Duration(2+r.rng.IntN(70)) * time.Hour
+	if r.rng.IntN(2) == 0 {
+		r.counts["small errors"]++
+		offset = time.Duration(2+r.rng.IntN(8)) * time.Second
+	}
 	if isAhead {
 		r.counts["clocks ahead"]++
 	} else {
 		r.counts["clocks behind"]++
 		offset = -offset
 	}
-	clock := &r.c.machines[r.wrong].clock
-	clock.offset.Store(int64(offset))
+	r.c.machines[r.wrong].clock.offset.Store(int64(offset))
 
 	if r.rng.IntN(2) == 0 {
 		r.counts["starts with the wrong clock"]++
@@ -76,14 +75,51 @@ func (r *clockRun) runWrongPeriod(isAhead bool) {
 		r.c.startNode(r.wrong)
 		r.waitUntilInSync()
 	}
-	r.writeKeys("wrong")
-	time.Sleep(time.Duration(2000+r.rng.IntN(3000)) * time.Millisecond)
+}
 
-	if reaped := r.c.totalStats().Reaped; reaped > 0 {
-		r.c.t.Errorf("replicas: a clock that was ahead by %v has deleted %d live replicas", offset, reaped)
+// runChecks runs all checks in a random order, with keys of their own.
+func (r *clockRun) runChecks(period string) {
+	r.period = period
+	steps := []func(){r.checkDrop, r.checkLastWriteWins, r.checkExpiry, r.checkLocksAndSets, r.checkDeletes, r.restartAnyNode}
+
+	r.writeKeys("kept")
+	for _, i := range r.rng.Perm(len(steps)) {
+		steps[i]()
 	}
-	r.deleteKeys("wrong")
-	clock.offset.Store(0)
+	r.wantKeys(http.StatusOK, "kept")
+
+	r.period = ""
+	r.wantKeys(http.StatusOK, "lasting")
+}
+
+// checkLocksAndSets checks through every node that a lock and a set last for their TTL, and no longer.
+func (r *clockRun) checkLocksAndSets() {
+	ifAbsent := http.Header{"If-None-Match": {"*"}, "Content-Type": {"application/json"}}
+	for creator := range r.c.machines {
+		lock := "/v1/types/consistent" + r.path("locks", creator) + "?ttl=3"
+		set := fmt.Sprintf("/v1/types/sets/buckets/sets/datatypes/%s%d", r.period, creator)
+		wantLock := func(status, via int) {
+			if resp := r.c.send(via, http.MethodPut, lock, `"holder"`, ifAbsent); resp.Status != status {
+				r.c.t.Errorf("lock: %s at %s: got %v, want the status %d", lock, r.c.machines[via].name, resp, status)
+			}
+		}
+
+		wantLock(http.StatusNoContent, creator)
+		r.want(http.StatusNoContent, creator, http.MethodPost, set+"?ttl=3&w=all", `{"add":"old"}`)
+
+		time.Sleep(2 * time.Second)
+		for via := range r.c.machines {
+			wantLock(http.StatusPreconditionFailed, via)
+			if resp := r.want(http.StatusOK, via, http.MethodPost, set+"?returnbody=true", `{"add":"new"}`); !strings.Contains(resp.Body, "old") {
+				r.c.t.Errorf("set: %s has lost its content at %s: %v", set, r.c.machines[via].name, resp)
+			}
+		}
+
+		time.Sleep(1500 * time.Millisecond)
+		wantLock(http.StatusNoContent, r.wrong)
+		r.want(http.StatusNotFound, r.wrong, http.MethodGet, set, "")
+		r.counts["checked locks"]++
+	}
 }
 
 // checkDrop checks that a drop deletes the keys from before its cutoff, and no others.
@@ -101,7 +137,7 @@ func (r *clockRun) checkDrop() {
 }
 
 // checkLastWriteWins overwrites keys through a node that has missed their first values, so that
-// only the timestamps order the writes. The corrected node makes either the first or the last writes.
+// only the timestamps order the writes. The wrong machine makes either the first or the last writes.
 func (r *clockRun) checkLastWriteWins() {
 	first, last := r.wrong, (r.wrong+1)%len(r.c.machines)
 	if r.rng.IntN(4) == 0 {
@@ -110,19 +146,19 @@ func (r *clockRun) checkLastWriteWins() {
 
 	r.takeDown(last)
 	for i := range clockKeys {
-		r.want(http.StatusNoContent, first, http.MethodPut, clockPath("latest", i), `"old"`)
+		r.want(http.StatusNoContent, first, http.MethodPut, r.path("latest", i), `"old"`)
 	}
 
 	r.c.startNode(last)
 	r.c.waitFor("the restarted node", r.c.allMembersUp)
 	for i := range clockKeys {
-		r.want(http.StatusNoContent, last, http.MethodPut, clockPath("latest", i), `"new"`)
+		r.want(http.StatusNoContent, last, http.MethodPut, r.path("latest", i), `"new"`)
 	}
 
 	r.waitUntilInSync()
 	for i, resp := range r.wantKeys(http.StatusOK, "latest") {
 		if resp.Body != `"new"` {
-			r.c.t.Errorf("last-write-wins: %s has the value %s", clockPath("latest", i), resp.Body)
+			r.c.t.Errorf("last-write-wins: %s has the value %s", r.path("latest", i), resp.Body)
 		}
 	}
 }
@@ -178,7 +214,7 @@ func (r *clockRun) waitUntilReaped(bucket string) {
 		for machine := range r.c.machines {
 			n, _ := r.c.runningNode(machine)
 			for i := range clockKeys {
-				name := ring.Key{Bucket: bucket, Key: fmt.Sprint(i)}.Name()
+				name := ring.Key{Bucket: bucket, Key: fmt.Sprint(r.period, i)}.Name()
 				o, err := nodeparts.Of(n).Store.Get(storage.Key{Partition: n.View().Ring.Partition(name), Name: name})
 				if err != nil {
 					return err
@@ -194,25 +230,27 @@ func (r *clockRun) waitUntilReaped(bucket string) {
 
 func (r *clockRun) anyMachine() int { return r.rng.IntN(len(r.c.machines)) }
 
-func clockPath(bucket string, key int) string { return fmt.Sprintf("/buckets/%s/keys/%d", bucket, key) }
+func (r *clockRun) path(bucket string, key int) string {
+	return fmt.Sprintf("/buckets/%s/keys/%s%d", bucket, r.period, key)
+}
 
 func (r *clockRun) writeKeys(bucket string) {
 	for i := range clockKeys {
 		via := (r.wrong + i) % len(r.c.machines)
-		r.want(http.StatusNoContent, via, http.MethodPut, clockPath(bucket, i), `"v"`)
+		r.want(http.StatusNoContent, via, http.MethodPut, r.path(bucket, i), `"v"`)
 	}
 }
 
 func (r *clockRun) deleteKeys(bucket string) {
 	for i := range clockKeys {
-		r.want(http.StatusNoContent, r.anyMachine(), http.MethodDelete, clockPath(bucket, i), "")
+		r.want(http.StatusNoContent, r.anyMachine(), http.MethodDelete, r.path(bucket, i), "")
 	}
 }
 
 // wantKeys reads the keys of a bucket, and checks their status and their timestamps.
 func (r *clockRun) wantKeys(status int, bucket string) (responses []nodetest.Response) {
 	for i := range clockKeys {
-		resp := r.want(status, r.anyMachine(), http.MethodGet, clockPath(bucket, i), "")
+		resp := r.want(status, r.anyMachine(), http.MethodGet, r.path(bucket, i), "")
 		responses = append(responses, resp)
 		r.counts["checked reads"]++
 		if resp.Status != http.StatusOK {
@@ -221,7 +259,7 @@ func (r *clockRun) wantKeys(status int, bucket string) (responses []nodetest.Res
 
 		modified, err := http.ParseTime(resp.Header.Get("Last-Modified"))
 		if age := time.Since(modified); err != nil || age < 0 || age > time.Hour {
-			r.c.t.Errorf("timestamp: %s has a wrong Last-Modified: %v", clockPath(bucket, i), resp)
+			r.c.t.Errorf("timestamp: %s has a wrong Last-Modified: %v", r.path(bucket, i), resp)
 		}
 	}
 	return responses

@@ -46,7 +46,7 @@
 //     bridge between two halves, makes links flap, and partitions the cluster for more than a
 //     minute.
 //   - It drops, duplicates and delays packets, resets connections, pauses hosts, freezes processes,
-//     and makes clocks jump.
+//     and makes one clock wrong (wrong_clock.go).
 //   - It restarts or crashes one node or all nodes. A crash is a power cut, which loses all unsynced
 //     data.
 //   - It copies the directory of a node during a clean restart, and writes to an isolated clone.
@@ -94,7 +94,7 @@
 // With the [Mixed] workload, one client writes through /v1 without contexts (client_replace.go). Once a majority of the owners
 // have acknowledged a write, neither its retry nor its delayed first attempt may replace a later write.
 // The client also sends puts, deletes and removals without request ids, and gives up by closing the connection. Such an attempt
-// must not undo a later write. The exceptions are counted: last-write-wins after a clock was skewed, and last-write-wins
+// must not undo a later write. The exceptions are counted: last-write-wins after a wrong clock that was no minority, and last-write-wins
 // or a removal within the longest lease. Neither applies in the last phase, in which one node is paused (late_attempts.go).
 //
 // # A bucket's quorums
@@ -210,7 +210,7 @@
 // (pairs.go). Applications use a lock, sessions, an index and a change feed through the Go client, in
 // buckets with a random ttl and resolve. An operator grows the cluster from one node, drops the buckets,
 // restores backups, fills disks and deletes a store (pairs_scenarios.go). No scenario loses a write, and
-// all clocks are right, so few exemptions are needed. The invariants are in checkLocks,
+// at most one clock of three is wrong, so few exemptions are needed. The invariants are in checkLocks,
 // elementHistory.check and compareCopy.
 //
 // # Zone histories

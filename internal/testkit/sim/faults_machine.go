@@ -11,7 +11,7 @@ import (
 	"cartwheel/storage"
 )
 
-// This file has the faults of machines, disks and clocks.
+// This file has the faults of machines and disks.
 
 // crashRandomNode cuts the power of a random machine, and restarts its node later.
 func (x *nemesis) crashRandomNode() bool { return x.bounceNode(x.rng.IntN(len(x.c.machines)), true) }
@@ -103,16 +103,6 @@ func (x *nemesis) failDisk() bool {
 		m.disk.restoreSpace()
 		m.disk.failNext(noFailure)
 	})
-	return true
-}
-
-// skewClock sets the wall clock of a random machine up to a day ahead or behind.
-func (x *nemesis) skewClock() bool {
-	m := x.c.machines[x.rng.IntN(len(x.c.machines))]
-	jump := time.Duration(x.rng.Int64N(int64(2*maxClockSkew))) - maxClockSkew
-	x.log("the clock of %s is now off by %v", m.host, jump)
-	m.clock.offset.Store(int64(jump))
-	x.c.hasSkewedClocks.Store(true)
 	return true
 }
 

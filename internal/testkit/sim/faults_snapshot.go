@@ -93,7 +93,7 @@ func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Second)
 	defer stop()
 	if x.c.machines[i].clock.leap.Load() != 0 { // The clock of the clone has not leapt.
-		x.c.hasSkewedClocks.Store(true)
+		x.c.hasUnopposedClock.Store(true)
 	}
 	clone, err := node.New(x.c.nodeConfig(i, &machine{name: x.c.machines[i].name, host: "10.0.8.1", dir: dir, disk: disk{rng: rng}}))
 	if err == nil {

@@ -111,7 +111,7 @@ type History struct {
 	lastWriteWins  bool // the clients' bucket keeps only the newest sibling
 	staticOwners   int  // the number of owners of each static key
 	reaps          bool
-	longTTLExpired atomic.Bool // all members' clocks were once far enough ahead to expire longTTL
+	longTTLExpired atomic.Bool // a clock that was no minority was once far enough ahead to expire longTTL
 
 	mu          sync.Mutex
 	writes      map[vclock.RequestID]*write

@@ -196,7 +196,7 @@ func (g *registers) findDivergence(awaitReaping bool) (reason string) {
 		if reason != "" {
 			return reason
 		}
-		if awaitReaping && !o.Missing() && !o.Lives(g.c.machines[first].clock.now(), false) {
+		if awaitReaping && !o.Missing() && !o.Lives(n.View().Clock.Now(), false) {
 			return fmt.Sprintf("key %s has no value, but was not reaped: %+v", key, n.Reaping())
 		}
 	}
@@ -219,7 +219,7 @@ func (g *registers) finish() LinearizableStats {
 		return g.stats
 	}
 	if c := g.c; !c.t.Failed() {
-		if c.resetClocks(); g.requireService() && c.plan.reaps {
+		if c.resetUnopposedClock(); g.requireService() && c.plan.reaps {
 			g.awaitReaping()
 		}
 	}
@@ -235,6 +235,7 @@ func (g *registers) finish() LinearizableStats {
 // Every key must then be served again, with versions above those from before.
 func (g *registers) awaitReaping() {
 	g.c.leapClocks(maxClockSkew + requestTableLife)
+	g.c.restartSoleMember()
 	if g.c.waitForWithin(waitTimeout, "the reaping of linearizable keys", func() string { return g.findDivergence(true) }) {
 		g.requireService()
 	}

@@ -95,7 +95,7 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand, wantsForwarding bool) (check
 		}) {
 		return 0, 0
 	}
-	c.resetClocks()
+	c.resetUnopposedClock()
 	n, _ := c.runningNode(active[0])
 	l := &lateAttempts{c: c, ring: n.View().Ring}
 	// With so few partitions, a random node may be the first owner of none.

@@ -60,7 +60,7 @@ func runPairs(t testing.TB, seed uint64) Outcome {
 	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
 	rng := rand.New(rand.NewPCG(seed, 0x9a12))
 	clusterPlan := plan{seed: seed, workload: Ordinary, nodes: []int{1, 1, 1, 3, 4}[rng.IntN(5)], nval: 3, reaps: rng.IntN(2) == 0}
-	clusterPlan.spare = pairMachines - clusterPlan.nodes
+	clusterPlan.spare, clusterPlan.hasWrongClock = pairMachines-clusterPlan.nodes, true
 	var trace logBuffer
 	defer trace.logIfFailed(t)
 	r := &recovery{rng: rand.New(rand.NewPCG(seed, 1)), typed: newHistory(clusterPlan), out: Outcome{Faults: map[string]int{}}}

@@ -54,6 +54,8 @@ type clientStep func(ctx context.Context, rng *rand.Rand) error
 // runClientsDuring runs all clients while the operator performs the actions in order.
 func (p *pairs) runClientsDuring(actions ...func()) {
 	p.firstKey++
+	defer p.stepClockSoon()()
+
 	steps := append(p.lockSteps(), p.queryOrRebuild, p.followFeed)
 	for _, s := range p.sessions {
 		steps = append(steps, s.step)

@@ -47,6 +47,7 @@ type plan struct {
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
 	zoneDelay        time.Duration // the one-way delay between zones, in zone and replication histories
 	isCopyPhase      bool          // the cluster belongs to runCopies
+	hasWrongClock    bool          // one clock may be wrong from the start
 	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 
@@ -87,6 +88,7 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	}
 	p.blobFiles = seed >= firstReapingSeed && rand.New(rand.NewPCG(seed, 42)).IntN(4) == 0
 	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
+	p.hasWrongClock = seed >= firstReapingSeed
 	p.indexes, p.feed = p.dataTypes, p.dataTypes && workload == Mixed
 	p.newBuckets = p.newBuckets && workload != Linearizable
 	if seed >= firstReapingSeed && seed%2 == 1 {

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"cartwheel/ring"
@@ -75,7 +74,7 @@ func (x *nemesis) stopHintHolder() bool {
 }
 
 // allowReaping gives the cluster a chance to reap tombstones between two faults. In two of three
-// calls, it heals the links and resets the clocks, without which no round of reaping would
+// calls, it heals the links, without which no round of reaping would
 // complete, and then injects one of reapingFaults. It sleeps for a few seconds around each step.
 func (x *nemesis) allowReaping() {
 	if x.rng.IntN(3) == 0 {
@@ -83,39 +82,11 @@ func (x *nemesis) allowReaping() {
 	}
 	time.Sleep(x.randomDuration(4))
 	x.healLinks()
-	x.c.resetClocks()
+	x.c.resetUnopposedClock()
 	x.c.registers.allowReaping()
 	time.Sleep(x.randomDuration(4))
 	x.injectFrom(reapingFaults)
 	time.Sleep(x.randomDuration(6))
-}
-
-// resetClocks removes the clock skew of all machines.
-func (c *Cluster) resetClocks() {
-	for _, m := range c.machines {
-		m.clock.offset.Store(0)
-	}
-}
-
-// watchClocks sets h.longTTLExpired if the clocks of all members of some node's ring are so far
-// ahead that values with longTTL can be reaped. It polls until stop is closed.
-func (c *Cluster) watchClocks(h *History, stop <-chan struct{}) {
-	for {
-		ahead := map[string]bool{}
-		for _, m := range c.machines {
-			ahead[m.name] = time.Duration(m.clock.offset.Load()) > longTTL-time.Hour
-		}
-		for i := range c.machines {
-			if r := c.ringOf(i); r != nil && !slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return !ahead[m.Name] }) {
-				h.longTTLExpired.Store(true)
-			}
-		}
-		select {
-		case <-stop:
-			return
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }
 
 // withReapable returns the ids in found, plus the deletes and expired writes that may have been

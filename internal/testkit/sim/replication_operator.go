@@ -92,9 +92,8 @@ func (x replicationOperator) disturb() {
 	x.stats.countIf(hasInjected && stage == ring.StageCopying, eventCopyingFault)
 	x.stats.countIf(hasInjected && stage == ring.StageSwitching, eventSwitchingFault)
 	time.Sleep(time.Second + x.randomDuration(4))
-	if x.healEverything(); x.plan.reaps {
-		x.c.resetClocks()
-	}
+	x.healEverything()
+	x.c.resetUnopposedClock()
 }
 
 func (x *nemesis) countAllFaults() (total int) {

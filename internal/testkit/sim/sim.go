@@ -168,11 +168,10 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		defer stop()
 		go c.logRingChanges(ctx, logf)
 	}
-	if p.reaps {
-		stop := make(chan struct{})
-		defer close(stop)
-		go c.watchClocks(h, stop)
-	}
+	stopWatching := make(chan struct{})
+	defer close(stopWatching)
+	go c.watchClocks(h, stopWatching)
+
 	r := &runner{c: c, h: h, typedClients: newTypedClients(c, h), logf: logf, out: Outcome{Faults: map[string]int{}, Abandoned: map[string]int{}}}
 	if p.freshness != nil {
 		r.freshnessClient = newFreshnessClient(c)
@@ -286,9 +285,7 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		}
 	}
 	wg.Wait()
-	if c.plan.reaps {
-		c.resetClocks()
-	}
+	c.resetUnopposedClock()
 	r.logf("all faults healed")
 	if c.overload != nil {
 		c.overload.checkRecovery()

@@ -44,7 +44,7 @@ func TestRevalidationKeepsNewWriteAfterACleanRestart(t *testing.T) {
 		time.Sleep(nodetest.ReapWait)
 
 		nodes[0].Stop()
-		clocks.Set(-time.Hour, nodes[0])
+		clocks.Set(-time.Hour, nodes...)
 		start(env, nodes, 0, "the clock is behind")
 		awaitConnected(env, nodes)
 

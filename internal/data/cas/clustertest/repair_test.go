@@ -153,7 +153,13 @@ func TestReapingOfManyLinearizableKeysDoesNotPause(t *testing.T) {
 		for _, key := range keys {
 			doLock(m, key, register.Put, register.Value{Body: []byte("v"), Expiry: time.Now().Add(time.Second).UnixMilli()})
 		}
+
+		// A sole member removes data by a later time only if it has started with that time.
+		m.Stop()
 		clocks.Set(10*time.Minute, m)
+		m = env.Start(m.Config)
+		env.Await("the restart", func() bool { return m.Ready() == nil })
+
 		awaitUnsettled := func(limit int) {
 			env.Await("Paxos rounds for the keys", func() bool {
 				time.Sleep(time.Second)

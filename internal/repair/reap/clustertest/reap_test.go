@@ -111,18 +111,40 @@ func TestReapingChecksForHintsTwice(t *testing.T) {
 	})
 }
 
-func TestReapingWaitsForTheSlowestClock(t *testing.T) {
+func TestReapingFollowsTheMajoritysTime(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}
 		nodes, _ := env.StartWithOneKey(clocks.Attach)
 		nodes[0].Delete("k")
 		nodes[0].PutExpiring(http.StatusNoContent, "k", "v", "+1h")
-		clocks.Set(24*time.Hour, nodes[:3]...)
+
+		clocks.Set(24*time.Hour, nodes[0])
 		time.Sleep(nodetest.ReapWait)
-		nodes[3].Get("k", "v")
-		wantReapBlocked(nodes[3], "is 24h0m0s ahead of the clock of "+nodes[3].Config.Name)
-		clocks.Set(24*time.Hour, nodes[3])
+		nodes[0].Get("k", "v")
+
+		clocks.Set(24*time.Hour, nodes[:3]...)
 		env.AwaitReaped(nodes, "k")
+	})
+}
+
+// Half of the clocks are no majority, so the members keep their time. They lose it if they all restart.
+func TestReapingWaitsWhileTheClocksAreTied(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		clocks := nodetest.ClockOffsets{}
+		nodes := env.StartCluster(2, nodetest.TwoPartitions, nodetest.FastReaping, clocks.Attach)
+		nodes[0].PutExpiring(http.StatusNoContent, "k", "v", "+1h")
+		nodes[0].Stop()
+		nodes[1].Stop()
+
+		clocks.Set(24*time.Hour, nodes[0])
+		env.Restart(nodes, 0)
+		env.Restart(nodes, 1)
+		time.Sleep(nodetest.ReapWait)
+		nodes[0].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
+
+		clocks.Set(0, nodes[0])
+		time.Sleep(nodetest.ReapWait)
+		nodes[0].Get("k", "v")
 	})
 }
 
