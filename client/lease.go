@@ -58,7 +58,7 @@ func (l *Lease) Token() uint64 { return l.token }
 
 // Done returns a channel that is closed when the lease ends. Unless the lease is renewed, that happens
 // nine tenths of the ttl after the client began to send the latest successful write. The lock has not yet
-// expired by then, provided that the clocks of the nodes differ by less than the remaining tenth. If
+// expired by then, provided that most clocks of the nodes are right within the remaining tenth. If
 // another client changes the key, the channel is closed at the next renewal.
 func (l *Lease) Done() <-chan struct{} {
 	l.endIfExpired()

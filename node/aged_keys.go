@@ -85,7 +85,7 @@ func (n *Node) saveAgedKeys() {
 // describeAgedKeys returns the keys for the health report. The result is never nil.
 func (n *Node) describeAgedKeys() []health.AgedKey {
 	keys := []health.AgedKey{}
-	for name, symptom := range n.aged.tracker.Symptoms(time.Now()) {
+	for name, symptom := range n.aged.tracker.Symptoms(n.clocks.Now()) {
 		k, err := ring.ParseName(name)
 		if err != nil {
 			continue // No client can have written this record.

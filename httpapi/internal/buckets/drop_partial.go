@@ -9,7 +9,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// toleratedSkew is how far the timestamp of a concurrent write may be ahead of this node's clock.
+// toleratedSkew is how far the timestamp of a concurrent write may be ahead of this node's time.
 const toleratedSkew = time.Second
 
 // keeps reports whether a value with this timestamp was written after the cutoff. It remembers a timestamp that lies

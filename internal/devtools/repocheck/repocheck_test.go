@@ -21,6 +21,7 @@ func TestRepository(t *testing.T) {
 		run  func() []string
 	}{
 		{"imports", func() []string { return repocheck.CheckImports(tree, repocheck.Rules(), repocheck.Libraries()) }},
+		{"wall time", func() []string { return repocheck.CheckWallTime(tree) }},
 		{"test names", func() []string { return repocheck.CheckTestNames(tree) }},
 		{"file names", func() []string { return repocheck.CheckFileNames(tree) }},
 		{"figures", func() []string { return repocheck.CheckFigures(tree) }},

@@ -111,6 +111,22 @@ func TestReapingChecksForHintsTwice(t *testing.T) {
 	})
 }
 
+// The last member learns of the other members' step only at its next sample.
+func TestReapingWaitsForTheSlowestClock(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		clocks := nodetest.ClockOffsets{}
+		nodes, _ := env.StartWithOneKey(clocks.Attach)
+		nodes[0].Delete("k")
+		nodes[0].PutExpiring(http.StatusNoContent, "k", "v", "+1h")
+		clocks.Set(24*time.Hour, nodes[:3]...)
+		time.Sleep(nodetest.ReapWait)
+		nodes[3].Get("k", "v")
+		wantReapBlocked(nodes[3], "is 24h0m0s ahead of the clock of "+nodes[3].Config.Name)
+		clocks.Set(24*time.Hour, nodes[3])
+		env.AwaitReaped(nodes, "k")
+	})
+}
+
 func TestReapingFollowsTheMajoritysTime(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}
@@ -128,7 +144,7 @@ func TestReapingFollowsTheMajoritysTime(t *testing.T) {
 }
 
 // Half of the clocks are no majority, so the members keep their time. They lose it if they all restart.
-func TestReapingWaitsWhileTheClocksAreTied(t *testing.T) {
+func TestTiedClocksRemoveNothing(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}
 		nodes := env.StartCluster(2, nodetest.TwoPartitions, nodetest.FastReaping, clocks.Attach)
