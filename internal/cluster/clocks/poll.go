@@ -24,7 +24,7 @@ func (c *Clock) Worker() worker.Worker {
 	return worker.Worker{Name: "clocks", Run: worker.NoError(c.run)}
 }
 
-// MemberConnected reports a new connection with a member. That member may confirm the time, or
+// MemberConnected reports that a member has connected or come up. That member may confirm the time, or
 // reveal that this machine was paused together with all its clocks. It does not block.
 func (c *Clock) MemberConnected() {
 	c.connections.Add(1)
@@ -57,13 +57,11 @@ func (c *Clock) run(ctx context.Context) {
 	}
 }
 
-// needsPoll reports whether the wall clock is unconfirmed, wrong or has stepped, or the node has no other members.
+// needsPoll reports whether all members must be polled now. Without other members, that costs nothing.
 func (c *Clock) needsPoll() bool {
-	s := c.state.Load()
 	own, _ := c.readLocal()
-	hasStepped := (own - s.own).Abs() > slack
 	all, _ := c.cfg.Members()
-	return !s.isConfirmed || s.ignoresOwnClock() || hasStepped || s.isSole || len(all) == 0
+	return len(all) == 0 || !c.state.Load().isSettled(own)
 }
 
 // checkSample polls all members only if one of a few disagrees with the current time.

@@ -9,6 +9,9 @@ import (
 const (
 	// slack is the error up to which a node uses its own wall clock.
 	slack = 25 * time.Millisecond
+	// watchedError is the error from which a node polls often, because NTP may correct its clock by changing the
+	// rate of the monotonic clock too.
+	watchedError = 100 * time.Millisecond
 	// tolerance is the difference up to which two clocks confirm each other.
 	tolerance = time.Second
 	// soleMemberPatience is how long a step of a sole member's clock must last before data is removed by it.
@@ -94,6 +97,13 @@ func (s *state) current(own setting) setting {
 func (s *state) isCertain(own setting) bool {
 	mayHaveSlept := own-s.own > tolerance && (own-s.cluster).Abs() > tolerance
 	return s.isSole || s.isConfirmed && !mayHaveSlept
+}
+
+// isSettled reports whether the other members have confirmed the wall clock, and it has not stepped since.
+func (s *state) isSettled(own setting) bool {
+	hasStepped := (own - s.own).Abs() > slack
+	isWrong := (own - s.cluster).Abs() > watchedError
+	return s.isConfirmed && !s.isSole && !hasStepped && !isWrong
 }
 
 // afterPoll returns the state that follows from a poll of the other members.

@@ -95,6 +95,20 @@ func TestWrongMinorityNeverDecides(t *testing.T) {
 	}
 }
 
+func TestOnlyARightAndSteadyClockIsSettled(t *testing.T) {
+	for s, want := range map[state]bool{
+		{isConfirmed: true, own: slack, cluster: watchedError}: true,
+		{isConfirmed: true, own: slack + 1}:                    false,
+		{isConfirmed: true, cluster: watchedError + 1}:         false,
+		{isConfirmed: true, isSole: true}:                      false,
+		{}:                                                     false,
+	} {
+		if got := s.isSettled(0); got != want {
+			t.Errorf("the state %+v is settled: %t", s, got)
+		}
+	}
+}
+
 func TestSoleMemberBelievesAStepAfterADay(t *testing.T) {
 	s := new(state).asSoleMember(0, 0)
 	s = s.asSoleMember(tolerance, hour)
