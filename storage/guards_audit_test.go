@@ -213,7 +213,11 @@ func endOfFirstBlock(t *testing.T, path string) int {
 
 func TestGuardReportsACorruptBlockOfAnOpenStore(t *testing.T) {
 	for name, read := range map[string]func(*testing.T, *Store){
-		"lookup": func(t *testing.T, s *Store) { mustGet(t, s, key("25-name-25")) },
+		"lookup": func(t *testing.T, s *Store) {
+			if _, err := s.Get(key("25-name-25")); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("the lookup has returned %v", err)
+			}
+		},
 		"scrub":  func(t *testing.T, s *Store) { mustVerify(t, s, false) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,9 +2,12 @@ package storage
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -107,6 +110,85 @@ func TestGuardChecksARangeReadAcrossACompaction(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A scan keeps reading a table that a compaction has verified and replaced.
+func TestGuardChecksATableThatOnlyAScanStillReads(t *testing.T) {
+	skipIfPatched(t)
+	synctest.Test(t, func(t *testing.T) {
+		cfg, names := storeWithOneTable(t)
+		s := openPlainLayout(t, cfg, func(o *badger.Options) { o.NumLevelZeroTables = 2 })
+
+		visited := 0
+		err := rangeReads["Scan"](s.Store, func(string) {
+			if visited++; visited == 1 {
+				s.fillMemTables("later", 1)
+				time.Sleep(3 * time.Second)
+				corruptTrailer(t, cfg.Dir)
+			}
+		})
+
+		if s.db.HasTable(1) {
+			t.Fatal("no compaction has replaced the table")
+		}
+		if !errors.Is(err, ErrCorrupt) {
+			t.Errorf("the scan returned %v after %d of %d records", err, visited, len(names))
+		}
+	})
+}
+
+// openWithNewTable returns a store whose table 1 has the record "victim", and is too new for the store's monitor.
+func openWithNewTable(t *testing.T) layoutStore {
+	s := openPlainLayout(t, smallConfig(t.TempDir()), nil)
+	s.write("victim")
+	s.fillMemTables("a", 1)
+	synctest.Wait()
+
+	s.cache.clear()
+	return s
+}
+
+func TestGuardChecksANewTable(t *testing.T) {
+	skipIfPatched(t)
+	for name, read := range map[string]func(*Store) error{
+		"Get":  func(s *Store) error { _, err := s.Get(key("victim")); return err },
+		"Scan": func(s *Store) error { return rangeReads["Scan"](s, func(string) {}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := openWithNewTable(t)
+			path := tablePath(s.cfg.Dir, 1)
+			flipInPlace(t, path, findInFile(t, path, "victim"), 1)
+
+			if err := read(s.Store); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("%s has returned %v", name, err)
+			}
+		})
+	}
+}
+
+// The process may lack a file descriptor for the second mapping of a table.
+func TestGuardFailsReadsThatItCannotCheck(t *testing.T) {
+	skipIfPatched(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := openWithNewTable(t)
+		path := tablePath(s.cfg.Dir, 1)
+		if err := os.Rename(path, path+".away"); err != nil {
+			t.Fatal(err)
+		}
+
+		_, getErr := s.Get(key("absent"))
+		_, putErr := put(s.Store, key("victim"), blindWrite("w"))
+		for _, err := range []error{getErr, putErr, rangeReads["Scan"](s.Store, func(string) {}), rangeReads["Names"](s.Store, func(string) {})} {
+			if !errors.Is(err, ErrUnreadable) || errors.Is(err, ErrCorrupt) {
+				t.Errorf("an unchecked read has returned %v", err)
+			}
+		}
+
+		if err := errors.Join(os.Rename(path+".away", path), s.Fenced()); err != nil {
+			t.Fatal(err)
+		}
+		mustHaveValue(t, s.Store, key("victim"), "v")
+	})
 }
 
 // An unpatched Badger prefers the old entry, whose timestamp now exceeds that of every entry in its table.

@@ -3,29 +3,27 @@ package storage
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/ristretto/v2/z"
+
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 )
 
-// Badger verifies a table's index when it opens the table, but keeps reading the index from disk
-// afterwards. If a corrupt index silently hid a record, a put would find an older version and reuse
-// the hidden version's dot. A compaction would drop the record, and nothing would repair it.
-func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
-	longtest.LeaveToCheck(t, "it flips every bit of an index, and TestFlippedBitIsNoticed flips a sample")
-	longtest.Heavy(t)
-	skipUnlessPatched(t, "corrupt-index")
-	var keys []Key
+// storeWithTwoVersions returns a closed store. Its table 1 has an old version of each key, and table 2 a new one.
+func storeWithTwoVersions(t *testing.T) (cfg Config, keys []Key) {
 	for i := range uint16(40) {
 		keys = append(keys, Key{Partition: i + 1, Name: "k"})
 	}
-	cfg := smallConfig(t.TempDir())
+	cfg = smallConfig(t.TempDir())
 	cfg.Durability = OS // Skipping syncs makes the test faster.
 	for _, version := range []string{"old", "new"} {
 		s := mustOpen(t, cfg)
@@ -36,6 +34,26 @@ func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
 		}
 		mustClose(t, s)
 	}
+	return cfg, keys
+}
+
+// Badger verifies a table's index when it opens the table, but keeps reading the index from disk
+// afterwards. If a corrupt index silently hid a record, a put would find an older version and reuse
+// the hidden version's dot. A compaction would drop the record, and nothing would repair it.
+func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
+	longtest.LeaveToCheck(t, "it flips every bit of an index, and TestFlippedBitIsNoticed flips a sample")
+	skipUnlessPatched(t, "corrupt-index")
+	flipEachBitOfAnIndex(t)
+}
+
+func TestGuardLetsNoCorruptIndexHideARecord(t *testing.T) {
+	skipIfPatched(t)
+	flipEachBitOfAnIndex(t)
+}
+
+func flipEachBitOfAnIndex(t *testing.T) {
+	longtest.Heavy(t)
+	cfg, keys := storeWithTwoVersions(t)
 	var doubted []uint16
 	var reportedAll bool
 	observerOf(&cfg).Reverted = func(partitions []uint16, all bool) {
@@ -44,11 +62,16 @@ func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
 	s := mustOpen(t, cfg)
 	path := tablePath(cfg.Dir, 2)
 	begin, end := indexOf(t, path)
+	index := mapIndex(t, path)
 
 	outcomes := map[string]int{}
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
 		for how, read := range map[string]func(engine.Snapshot, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
+			if !Patched() && endsUnpatchedProcess(index) {
+				outcomes["fatal"]++
+				continue
+			}
 			doubted, reportedAll, s.corruptBlocks.errors = nil, false, nil
 			txn := s.db.At(math.MaxUint64)
 			for i, st := range read(txn, keys) {
@@ -80,6 +103,68 @@ func indexOf(t *testing.T, path string) (begin, end int) {
 	}
 	end = len(table) - 8 - int(binary.BigEndian.Uint32(table[len(table)-4:]))
 	return end - int(binary.BigEndian.Uint32(table[end:])), end
+}
+
+// mapIndex returns a view of a table's index that shows later changes of the file, as Badger's view does.
+func mapIndex(t *testing.T, path string) *fb.TableIndex {
+	file, err := z.OpenMmapFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(z.Munmap(file.Data), file.Fd.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+
+	begin, end := indexOf(t, path)
+	return fb.GetRootAsTableIndex(file.Data[begin:end], 0)
+}
+
+// endsUnpatchedProcess reports whether an index seems to have no blocks, which fails an assertion in Badger.
+func endsUnpatchedProcess(index *fb.TableIndex) bool {
+	defer func() { _ = recover() }() // Badger has the same panic, from which the store recovers.
+	return !index.Offsets(new(fb.BlockOffset), 0)
+}
+
+// The records are intact, so every build must return them, although table 1 has older versions of some.
+func TestGuardReadsPastACorruptFilter(t *testing.T) {
+	cfg, keys := storeWithTwoVersions(t)
+	var told corruptionReports
+	told.observe(&cfg)
+	s := openPlainLayout(t, cfg, nil)
+	mustDrop(t, s.Store, keys[0], objectDigest(mustGet(t, s.Store, keys[0])), true)
+
+	for _, id := range []uint64{2, 1} {
+		clearFilter(t, tablePath(cfg.Dir, id))
+		s.cache.clear()
+
+		for _, k := range keys[1:] {
+			if got := values(mustGet(t, s.Store, k)); !strings.HasPrefix(got, "new") {
+				t.Fatalf("without the filter of table %d, partition %d has %.3q", id, k.Partition, got)
+			}
+		}
+		if !mustGet(t, s.Store, keys[0]).Missing() {
+			t.Error("the dropped record is back")
+		}
+	}
+	if told.has(keys[1].Partition) {
+		t.Error("the store has reported a loss")
+	}
+}
+
+// clearFilter clears all bits of a table's bloom filter.
+func clearFilter(t *testing.T, path string) {
+	table, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	filter := mapIndex(t, path).BloomFilterBytes()
+	start := bytes.LastIndex(table, filter)
+
+	for i := range len(filter) - 1 { // The last byte is the number of probes.
+		flipInPlace(t, path, start+i, filter[i])
+	}
 }
 
 func getEach(txn engine.Snapshot, keys []Key) (found []storedRecord) {

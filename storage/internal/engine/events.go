@@ -111,20 +111,17 @@ func (e *Engine) newAudit() *guard.Audit {
 	})
 }
 
-// StartServing disables read-ahead, and makes lookups verify their table blocks, unless Badger is patched and does that itself.
+// StartServing disables read-ahead, and leaves failures to the watchdog.
 func (e *Engine) StartServing() {
 	e.hasWatchdog.Store(true)
-	if !Patched() {
-		e.blocks.Store(&guard.BlockChecker{DB: e.db, Audit: e.audit, Dir: e.Dir, Corrupt: e.reportCorruptTable})
-		e.RefreshBlockChecker()
-	}
+	e.RefreshBlockChecker()
 	e.startAdvising()
 }
 
-// RefreshBlockChecker extends the verification of lookups to the new tables.
+// RefreshBlockChecker prepares the verification of reads from the new tables, which otherwise falls to the next read.
 func (e *Engine) RefreshBlockChecker() {
-	if err := e.blocks.Load().Refresh(); err != nil {
-		e.Log.Warn("could not open a table file to verify reads from it; the node will retry", "err", err)
+	if err := e.blocks.Load().Refresh(); err != nil && !errors.Is(err, ErrHalted) {
+		e.Log.Warn("could not open a table file to verify reads from it; reads fail until a retry succeeds", "err", err)
 	}
 }
 

@@ -91,33 +91,40 @@ func RecoverRead(err *error) {
 func (v Snapshot) LookUp(key []byte) (item Item, err error) {
 	defer func() { err = cmp.Or(v.e.audit.ConfirmRead(), err) }()
 	defer RecoverRead(&err)
-	defer v.e.endRead(v.e.beginRead())
-	item.item, err = v.txn.Get(key)
-	if err != nil && !errors.Is(err, ErrNotFound) {
-		return item, fmt.Errorf("%w: %w", codec.ErrCorrupt, err)
-	}
-	v.e.blocks.Load().Check(key)
+	item.item, err = v.get(key)
 	return item, err
 }
 
-// NewIterator returns an iterator over the keys with prefix. Its error wraps ErrHalted. The caller must recover
-// from the iterator's panics.
+// get is like LookUp, but returns only ErrNotFound and ErrCorrupt. For all other errors it panics (see RecoverRead).
+func (v Snapshot) get(key []byte) (*badger.Item, error) {
+	defer v.e.endRead(v.e.beginRead())
+	item, err := v.e.blocks.Load().Get(v.txn, key)
+
+	switch {
+	case err == nil, errors.Is(err, ErrNotFound), errors.Is(err, codec.ErrCorrupt):
+		return item, err
+	case isUnavailable(err):
+		panic(v.e.noteFailedRead(err))
+	}
+	return nil, fmt.Errorf("%w: %w", codec.ErrCorrupt, err)
+}
+
+// NewIterator returns an iterator over the keys with prefix. Its error wraps ErrHalted or ErrUnreadable. The caller must
+// recover from the iterator's panics.
 func (v Snapshot) NewIterator(prefix []byte) (*Iterator, error) {
 	if err := v.e.audit.ConfirmRead(); err != nil { // A halted Badger may panic, which would count as corruption.
 		return nil, err
 	}
-	it := &Iterator{v.e, *v.e.blocks.Load().NewIterator(v.txn, prefix)}
-	if err := v.e.audit.ConfirmRead(); err != nil {
-		it.Close()
-		return nil, err
+	it, err := v.e.blocks.Load().NewIterator(v.txn, prefix)
+	if err != nil {
+		return nil, v.e.noteFailedRead(err)
 	}
-	return it, nil
+	return &Iterator{v.e, it}, nil
 }
 
-// GetCopy returns a copy of the value under a database key, or ErrNotFound. Unlike LookUp, it bypasses the guards, and may panic.
+// GetCopy returns a copy of the value under a database key, or ErrNotFound. Unlike LookUp, it may panic (see RecoverRead).
 func (v Snapshot) GetCopy(key []byte) ([]byte, error) {
-	defer v.e.endRead(v.e.beginRead())
-	item, err := v.txn.Get(key)
+	item, err := v.get(key)
 	if err != nil {
 		return nil, err
 	}

@@ -56,13 +56,16 @@ func (e *Engine) endRead(panickedOnFault bool) {
 	}
 }
 
-// PanicError converts the panic of a read into an error that wraps ErrUnreadable or ErrCorrupt.
+// PanicError converts the panic of a read into an error that wraps ErrUnreadable, ErrHalted or ErrCorrupt.
 func PanicError(cause any) error {
-	if err, ok := cause.(error); ok && errors.Is(err, ErrUnreadable) {
+	if err, ok := cause.(error); ok && isUnavailable(err) {
 		return err
 	}
 	return fmt.Errorf("%w: badger panicked: %v", codec.ErrCorrupt, cause)
 }
+
+// isUnavailable reports whether a read has failed although the data may be intact.
+func isUnavailable(err error) bool { return errors.Is(err, ErrUnreadable) || errors.Is(err, ErrHalted) }
 
 // UnreadableBlock tells the patched Badger how to continue after a fault in a block.
 func (b badgerEvents) UnreadableBlock(id uint64, offset int64) (isReadable, isLost bool) {

@@ -67,8 +67,7 @@ type Audit struct {
 type compaction struct {
 	kept, skipped atomic.Uint64 // entries
 	admitted      chan struct{} // closed when the compaction has the turn, and before and pin are set
-	readable      chan struct{} // closed when the compaction is known to have lost no entry
-	verified      chan struct{} // closed when its input is also known to be intact
+	verified      chan struct{} // closed when the compaction is known to have lost no entry, and its input to be intact
 	before        []badger.TableInfo
 	pin           *pin
 	// uncommitted is the last state of the levels in which the compaction was known not to have removed a table.
@@ -170,37 +169,28 @@ func (a *Audit) haltCompaction(cause error) {
 // MayDiscard reports whether the discard timestamp may be raised above zero (see mergesKeepMarkers).
 func (a *Audit) MayDiscard() bool { return a == nil || a.mayDiscard.Load() }
 
-// ConfirmRead must be called after a lookup or the creation of an iterator, and before the result is used. If the read may
+// ConfirmRead must be called after a read or a listing of the tables, and before the result is used. If the read may
 // have seen the output of an unchecked compaction, ConfirmRead waits for the check. Its error wraps ErrHalted.
 func (a *Audit) ConfirmRead() error {
 	if a == nil {
 		return nil
 	}
 	if c := a.current.Load(); c != nil {
-		c.awaitCheck(a.db, c.readable, a.halted)
+		c.awaitCheck(a.db, a.halted)
 	}
 	return a.err()
 }
 
-// confirmTables is like ConfirmRead for a list of the tables, but also waits for the verification of the replaced tables.
-func (a *Audit) confirmTables() error {
-	if c := a.current.Load(); c != nil {
-		c.awaitCheck(a.db, c.verified, a.halted)
-	}
-	return a.err()
-}
-
-// awaitCheck blocks until passed or halted is closed, unless c has not removed any table yet.
-func (c *compaction) awaitCheck(db *badger.DB, passed, halted <-chan struct{}) {
+// awaitCheck blocks until c is verified or halted is closed, unless c has not removed any table yet.
+func (c *compaction) awaitCheck(db *badger.DB, halted <-chan struct{}) {
 	select {
-	case <-passed:
+	case <-c.verified:
 		return
 	default:
 	}
 	// Listing all tables is too slow for every read, so it is done only when a level has changed.
 	levels := db.Levels()
-	isSame := func(a, b badger.LevelInfo) bool { return a.NumTables == b.NumTables && a.Size == b.Size }
-	if last := c.uncommitted.Load(); last != nil && slices.EqualFunc(*last, levels, isSame) {
+	if last := c.uncommitted.Load(); last != nil && hasSameTables(*last, levels) {
 		return
 	}
 	if len(subtract(c.before, db.Tables())) == 0 {
@@ -208,7 +198,7 @@ func (c *compaction) awaitCheck(db *badger.DB, passed, halted <-chan struct{}) {
 		return
 	}
 	select {
-	case <-passed:
+	case <-c.verified:
 	case <-halted:
 	}
 }
@@ -243,7 +233,7 @@ func (a *Audit) admit(compactor int) *compaction {
 	a.mu.Lock()
 	c, isKnown := a.running[compactor]
 	if !isKnown {
-		c = &compaction{admitted: make(chan struct{}), readable: make(chan struct{}), verified: make(chan struct{})}
+		c = &compaction{admitted: make(chan struct{}), verified: make(chan struct{})}
 		a.running[compactor] = c
 	}
 	a.mu.Unlock()
@@ -328,9 +318,6 @@ func (a *Audit) check(c *compaction, after []badger.TableInfo) error {
 	// A lower count does not prove a loss, because Badger counts an entry once even if a salvaged table repeats it.
 	input := subtract(c.before, after)
 	wasAllRead := countEntries(input) == c.kept.Load()+c.skipped.Load()
-	if wasAllRead {
-		close(c.readable)
-	}
 	// During Close, the input can include tables that were written after the pin. Their files are already gone.
 	unpinned := subtract(input, c.pin.tables)
 	if len(unpinned) > 0 && !wasAllRead {
@@ -340,9 +327,6 @@ func (a *Audit) check(c *compaction, after []badger.TableInfo) error {
 		if err := a.cfg.VerifyTable(t.ID); err != nil {
 			return err
 		}
-	}
-	if !wasAllRead {
-		close(c.readable)
 	}
 	close(c.verified)
 	return nil

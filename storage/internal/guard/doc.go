@@ -3,6 +3,9 @@
 //
 //	anchor.go     a key that makes all tables of level 0 overlap; every build needs it
 //	audit.go      the check of each compaction before its input is deleted
-//	blocks.go     the check of the table blocks on which a lookup depends
-//	iterator.go   the check of the table blocks that a range read passes
+//	tables.go     the second mapping of the tables that a read has used
+//	index.go      checksums for the parts of a table's index and bloom filter
+//	cursor.go     reads of a table that verify its blocks and its index
+//	blocks.go     the check of a lookup
+//	iterator.go   the check of a range read
 package guard

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"sort"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 )
 
@@ -14,17 +14,35 @@ import (
 // silently skips entries at and after the others. Iterator repeats each move with checksums, and panics on all of them.
 type Iterator struct {
 	*badger.Iterator
-	checker    *BlockChecker
-	prefix     []byte
-	position   []byte      // the key from which the next move starts
-	cursors    []runCursor // one for each run of the checker, or none after a seek
-	generation uint64      // the generation of those runs
+	checker  *BlockChecker
+	tables   *tableSet // the tables from which Badger has chosen; nil without a checker
+	prefix   []byte
+	at       uint64      // the timestamp of the read
+	position []byte      // the key from which the next move starts
+	cursors  []runCursor // one for each run
 }
 
 // NewIterator returns an iterator over the keys with prefix. Badger's prefetching stays off, because it decodes blocks on
-// other goroutines, where a panic would crash the process.
-func (c *BlockChecker) NewIterator(txn *badger.Txn, prefix []byte) *Iterator {
-	return &Iterator{Iterator: txn.NewIterator(badger.IteratorOptions{Prefix: prefix}), checker: c, prefix: prefix}
+// other goroutines, where a panic would crash the process. An error wraps ErrHalted or sector.ErrUnreadable.
+func (c *BlockChecker) NewIterator(txn *badger.Txn, prefix []byte) (Iterator, error) {
+	options := badger.IteratorOptions{Prefix: prefix}
+	if c == nil {
+		return Iterator{Iterator: txn.NewIterator(options), prefix: prefix}, nil
+	}
+
+	var it Iterator
+	err := c.read(func(tables *tableSet) {
+		if it.Iterator != nil {
+			it.Close()
+		}
+		it = Iterator{Iterator: txn.NewIterator(options), checker: c, tables: tables, prefix: prefix, at: txn.ReadTs()}
+		tables.users.Add(1)
+	})
+	if err != nil {
+		it.Close()
+		return Iterator{}, err
+	}
+	return it, nil
 }
 
 // Rewind moves to the first key.
@@ -33,8 +51,7 @@ func (it *Iterator) Rewind() { it.Seek(it.prefix) }
 // Seek moves to the first key that is at least key, which must have the iterator's prefix.
 func (it *Iterator) Seek(key []byte) {
 	if it.checker != nil {
-		it.closeCursors()
-		it.position = append(it.position[:0], key...)
+		it.startCursors(key)
 		defer it.verifyMove() // This also reports the table if Badger panics.
 	}
 	it.Iterator.Seek(key)
@@ -50,30 +67,46 @@ func (it *Iterator) Next() {
 
 // Close releases the tables.
 func (it *Iterator) Close() {
-	it.closeCursors()
+	if it.tables != nil {
+		it.closeCursors()
+		_ = it.tables.release() // Unmapping fails only for an invalid address.
+		it.tables = nil
+	}
 	it.Iterator.Close()
+}
+
+// startCursors prepares the verification of a seek to key.
+func (it *Iterator) startCursors(key []byte) {
+	it.closeCursors()
+	it.position = append(it.position[:0], key...)
+
+	start := y.KeyWithTs(key, it.at)
+	for _, run := range it.tables.runs {
+		run = tablesWithPrefix(run, it.prefix)
+		it.cursors = append(it.cursors, runCursor{tables: run[findTable(run, start):], start: start})
+	}
+}
+
+// tablesWithPrefix returns the tables of a run that can have keys with prefix. Badger's iterator keeps only
+// those tables from being truncated.
+func tablesWithPrefix(run []*mappedTable, prefix []byte) []*mappedTable {
+	run = run[findTable(run, y.KeyWithTs(prefix, math.MaxUint64)):]
+	end := sort.Search(len(run), func(i int) bool {
+		first := y.ParseKey(run[i].info.Left)
+		return bytes.Compare(first, prefix) > 0 && !bytes.HasPrefix(first, prefix)
+	})
+	return run[:end]
 }
 
 func (it *Iterator) closeCursors() {
 	for i := range it.cursors {
-		it.cursors[i].closeTable()
+		it.cursors[i].close()
 	}
 	it.cursors = it.cursors[:0]
 }
 
 // verifyMove verifies the blocks from it.position to the current key, or to the end of the prefix if there is no such key.
 func (it *Iterator) verifyMove() {
-	c := it.checker
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	if len(it.cursors) == 0 || it.generation != c.generation {
-		it.closeCursors()
-		it.generation = c.generation
-		for _, run := range c.runs {
-			start := y.KeyWithTs(it.position, math.MaxUint64)
-			it.cursors = append(it.cursors, runCursor{tables: run[findTable(run, start):], start: start})
-		}
-	}
 	isAtEnd := !it.Valid()
 	if !isAtEnd {
 		it.position = append(it.position[:0], it.Item().Key()...)
@@ -84,47 +117,10 @@ func (it *Iterator) verifyMove() {
 	}
 	for i := range it.cursors {
 		cursor := &it.cursors[i]
-		if !succeedsOnRetry(func() bool { return cursor.advance(isPassed) }, cursor.closeTable) {
-			corrupt := *cursor.tables[0].info
-			c.Corrupt(corrupt)
+		if !succeedsOnRetry(func() bool { return cursor.advance(isPassed) }, cursor.close) {
+			corrupt := cursor.table.info
+			it.checker.corrupt(corrupt)
 			panic(fmt.Sprintf("table %d is corrupt; restart the node to replace the table", corrupt.ID))
 		}
-	}
-}
-
-// runCursor reads the entries of one run with checksums.
-type runCursor struct {
-	tables  []mappedTable // the current table and those after it
-	start   []byte
-	entries *table.Iterator // nil until the cursor enters the current table
-}
-
-// advance moves to the first entry for which isPassed is false. It returns false if the current table is corrupt.
-func (r *runCursor) advance(isPassed func(key []byte) bool) bool {
-	for len(r.tables) > 0 {
-		switch t := r.tables[0]; {
-		case r.entries == nil && !isPassed(t.info.Left):
-			return true
-		case r.entries == nil:
-			r.entries = t.NewIterator(table.NOCACHE)
-			r.entries.Seek(r.start)
-		case !r.entries.Valid():
-			return false
-		case !isPassed(r.entries.Key()):
-			return true
-		case bytes.Equal(r.entries.Key(), t.info.Right):
-			r.closeTable()
-			r.tables = r.tables[1:]
-		default:
-			r.entries.Next()
-		}
-	}
-	return true
-}
-
-func (r *runCursor) closeTable() {
-	if r.entries != nil {
-		_ = r.entries.Close() // Only the last reference to a table can cause an error, and the checker never releases its own.
-		r.entries = nil
 	}
 }

@@ -35,14 +35,17 @@ func TestGuardDoesNotTakeAnUnreadablePageForCorrupt(t *testing.T) {
 
 	db, err = badger.OpenManaged(o)
 	must(err)
-	checker := &BlockChecker{Dir: o.Dir, Corrupt: func(badger.TableInfo) { t.Error("an intact table was reported") }}
-	must(checker.replace(db.Tables()))
-	it := checker.NewIterator(db.NewTransactionAt(1, false), []byte("k"))
+	checker := NewBlockChecker(db, nil, o.Dir, func(badger.TableInfo) { t.Error("an intact table was reported") })
+	it, err := checker.NewIterator(db.NewTransactionAt(1, false), []byte("k"))
+	must(err)
 	it.Rewind()
 
-	firstPage := checker.mapped[1].Data[:pageBytes]
+	firstPage := checker.current.runs[0][0].Data[:pageBytes]
 	must(unix.Mprotect(firstPage, unix.PROT_NONE))
-	lookUp := func() { checker.Check([]byte{'k', 0}) }
+	lookUp := func() {
+		_, err := checker.Get(db.NewTransactionAt(1, false), []byte{'k', 0})
+		must(err)
+	}
 	expectFault(t, "a lookup", lookUp)
 	expectFault(t, "a step", it.Next)
 	expectFault(t, "a seek", it.Rewind)
