@@ -171,6 +171,20 @@ func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Option
 		},
 	},
 	{
+		name:   "flush-directory",
+		reason: "A flush lists its table in the manifest and deletes its log, although the name of the table may not be durable.",
+		tests:  []string{"TestSyncOrderOfAFlush"},
+		edits: []edit{
+			{"db.go", "\t// We own a ref on tbl.\n", `	if store, ok := db.opt.Logger.(interface{ SyncDirectory() error }); ok {
+		if err := store.SyncDirectory(); err != nil {
+			return errors.Join(err, tbl.DecrRef())
+		}
+	}
+	// We own a ref on tbl.
+`},
+		},
+	},
+	{
 		name:   "flush-failure",
 		reason: "Close and Open wait forever for a flush that keeps failing.",
 		tests:  []string{"TestCloseDoesNotWaitForFailingFlush", "TestOpenAfterAStallDoesNotWaitForAFailedFlush"},
