@@ -84,7 +84,7 @@ func (s *Store) writeIngestion(w *writer, o *op) error {
 		return err
 	}
 
-	err = in.tables.Install()
+	err = in.tables.Install(&w.Batch)
 	if errors.Is(err, engine.ErrNotIngested) {
 		s.derived.PublishLogs(logs)
 		o.err = err // The caller has stopped waiting during a hang.
@@ -94,10 +94,7 @@ func (s *Store) writeIngestion(w *writer, o *op) error {
 		return err
 	}
 
-	// Files such as the saved Merkle trees identify the store's content by its last commit.
-	if err := w.AddDeletedBytes(0); err != nil {
-		return err
-	}
+	// Files such as the saved Merkle trees also need this commit, because they identify the store's content by it.
 	if err := w.Commit(); err != nil {
 		return err
 	}

@@ -284,7 +284,8 @@ func TestScanOmitsRecordsThatAreIngestedAfterBegan(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		items := collectScan(t, s, Scan{Partition: copiedPartition, Began: func() { err = tables.Install() }})
+		w := s.db.NewBatch(0)
+		items := collectScan(t, s, Scan{Partition: copiedPartition, Began: func() { err = tables.Install(&w) }})
 		if err := errors.Join(err, tables.Close()); err != nil || len(items) != 0 {
 			t.Errorf("the scan has found %d records; error: %v", len(items), err)
 		}
@@ -518,7 +519,8 @@ func TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested(t *testing.T) {
 
 	// With this table, level 0 is compacted into the level above the last one.
 	other := write(numberedKey(0), 20_000)
-	db.must(errors.Join(other.Install(), other.Close()))
+	_, err := other.Install()
+	db.must(errors.Join(err, other.Close()))
 
 	const markerVersion = 2
 	deleted := numberedKey(1)
@@ -538,7 +540,8 @@ func TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested(t *testing.T) {
 	await(t, "the compaction", func() bool {
 		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "discardAtOrBelow")
 	})
-	err := errors.Join(hidden.Install(), hidden.Close())
+	_, err = hidden.Install()
+	err = errors.Join(err, hidden.Close())
 	*discardTS = markerVersion
 	lock.Unlock()
 

@@ -31,7 +31,7 @@ const ingestionSource = `// An Ingestion is a compaction of the last level whose
 type Ingestion = interface {
 	OverlapBytes() int64
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
-	Install() error
+	Install() (table uint64, err error)
 	Close() error
 }
 
@@ -133,12 +133,12 @@ func (in *ingestion) Write(keys, values [][]byte, version uint64, grew func(int6
 	return true, err
 }
 
-func (in *ingestion) Install() error {
+func (in *ingestion) Install() (table uint64, err error) {
 	s := in.s
 	changeSet := buildChangeSet(&in.cd, in.built)
 	if err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {
 		in.built = nil // The manifest may list the files.
-		return err
+		return 0, err
 	}
 
 	in.replaced = in.cd.bot
@@ -147,7 +147,7 @@ func (in *ingestion) Install() error {
 	}
 	s.replaceMu.Lock()
 	defer s.replaceMu.Unlock()
-	return in.cd.nextLevel.replaceTables(in.cd.bot, in.built)
+	return in.built[0].ID(), in.cd.nextLevel.replaceTables(in.cd.bot, in.built)
 }
 
 func (in *ingestion) Close() error {

@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/lsm"
+	"cartwheel/storage/internal/salvage"
 )
 
 // An ingestion writes entries straight into the last level (docs/decisions/0063). The entries get the
@@ -248,7 +249,9 @@ func (in *Ingestion) HiddenKeys() (hidden []int, err error) {
 // ErrNotIngested after Close. After any other error, the next start may or may not find the tables.
 //
 // The entries appear in every snapshot that has not created its iterator yet, even in an older one.
-func (in *Ingestion) Install() error {
+//
+// Install adds an entry to w, which the caller must commit. That entry reveals a MANIFEST from before the ingestion.
+func (in *Ingestion) Install(w *Batch) error {
 	in.turn <- struct{}{}
 	defer func() { <-in.turn }()
 
@@ -265,10 +268,11 @@ func (in *Ingestion) Install() error {
 	in.grew(-in.bytes)
 	in.e.dataBytes.Add(in.bytes)
 
-	if err := in.tables.Install(); err != nil {
+	table, err := in.tables.Install()
+	if err != nil {
 		return fmt.Errorf("install a table of copied records: %w", err)
 	}
-	return nil
+	return w.PutMetadata(salvage.IngestedTableKey, table)
 }
 
 // Close deletes the tables unless they have been installed. It must be called exactly once. An error

@@ -18,8 +18,8 @@ type Ingestion = interface {
 	// calls grew as a compaction does. If an existing table is not readable, it writes nothing.
 	// The caller must sync the directory before Install.
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
-	// Install adds the tables to the MANIFEST, and then shows them to readers.
-	Install() error
+	// Install adds the tables to the MANIFEST, and then shows them to readers. It returns the id of one of them.
+	Install() (table uint64, err error)
 	// Close ends the reservation, and deletes the tables that the database does not use.
 	Close() error
 }

@@ -81,6 +81,9 @@ func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 	}
 	newest := newestCommit(checkpoint, found)
 	flushed, output := splitNewTables(checkpoint, current, found)
+	if isCheckpointOutdated(checkpoint, current, found, flushed, logs) {
+		v.ReportLoss(CheckpointFile, errors.New("the checkpoint is older than the tables, or a compaction has read corrupt data"))
+	}
 	// During Close, a flushed table may have been compacted, and the output may look like a flushed table. In that case all
 	// logs are still there, so prefer the logs.
 	levels := maps.Clone(checkpoint)

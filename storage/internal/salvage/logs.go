@@ -24,6 +24,7 @@ type logFile struct {
 	name        string
 	first, last uint64 // 0 if the log has no commit
 	hasAnchor   bool
+	ingested    []uint64 // see IngestedTableKey
 }
 
 // describeLog describes a log whose data consists of the header and complete transactions.
@@ -31,24 +32,27 @@ func describeLog(name string, data []byte) logFile {
 	l := logFile{name: name}
 	for at := logHeaderBytes; at < len(data); {
 		n, _ := parseLogEntry(data[at:])
-		key := keyOfLogEntry(data[at:])
+		key, value := splitLogEntry(data[at:])
 		l.last = y.ParseTs(key)
 		l.first = cmp.Or(l.first, l.last)
 		l.hasAnchor = l.hasAnchor || guard.IsAnchor(key)
+		if id, ok := ingestedTableIn(key, value); ok {
+			l.ingested = append(l.ingested, id)
+		}
 		at += n
 	}
 	return l
 }
 
-// keyOfLogEntry returns the key of a valid entry (see parseLogEntry).
-func keyOfLogEntry(entry []byte) []byte {
+// splitLogEntry returns the key and the value of a valid entry (see parseLogEntry).
+func splitLogEntry(entry []byte) (key, value []byte) {
 	rest := entry[2:]
-	length, _ := binary.Uvarint(rest)
-	for range 3 {
-		_, size := binary.Uvarint(rest)
-		rest = rest[size:]
+	var numbers [3]uint64 // key length, value length, expiry
+	for i := range numbers {
+		number, size := binary.Uvarint(rest)
+		numbers[i], rest = number, rest[size:]
 	}
-	return rest[:length]
+	return rest[:numbers[0]], rest[numbers[0]:][:numbers[1]]
 }
 
 // lastCommitAfter follows the logs from the given commit, and returns the last commit before a gap or their end.

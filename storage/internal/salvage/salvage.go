@@ -3,6 +3,7 @@
 //	logs.go         corrupt and flushed write-ahead logs
 //	marker.go       the files that reveal a lost log
 //	tables.go       the tables that the MANIFEST must list
+//	outdated.go     the signs of a copy whose files are from different moments
 //	checkpoint.go   the rollback of an unchecked compaction
 //	rewrite.go      tables without their corrupt blocks; the bridge over level 0
 //	inspect.go      Badger's file formats
@@ -34,7 +35,7 @@ const salvageSuffix = ".new"
 //   - A table with a corrupt index, and a log that is corrupt before its end, are moved to
 //     QuarantineDir. The log's valid prefix is kept.
 //   - The MANIFEST, which lists the tables, is rewritten if it is missing, corrupt or older than the
-//     tables.
+//     tables or the logs.
 //   - An unchecked compaction is rolled back, and logs that have been flushed are removed.
 //
 // The salvager reports corruption before it changes anything. Afterwards the store may have older

@@ -48,9 +48,13 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	levels, err := v.chooseTables(listed, intact, found, logs)
+	unknown := unknownIngestions(data[:validManifestLength(data)], logs)
+	levels, err := v.chooseTables(listed, intact, found, logs, unknown)
 	if err != nil {
 		return 0, err
+	}
+	if lacksCommits(levels, found, logs) {
+		v.ReportLoss("*"+disk.LogSuffix, errors.New("a write-ahead log continues after commits that no other file has"))
 	}
 	unverified := map[uint64]string{}
 	for id := range levels {
@@ -120,24 +124,23 @@ func (v Salvager) MoveAllToLevel0() error {
 //	corrupt   yes      quarantined         quarantined
 //	corrupt   no       Badger deletes it   quarantined
 //
-// A table that a trusted MANIFEST does not list is the leftover input of a finished compaction.
-// There is one exception: if the table is newer than all listed tables, the end of the MANIFEST may
-// have been lost, so the table is added to level 0. The same rule applies to an untrusted MANIFEST
-// whose tables are all present and valid. An older table would add nothing to those tables, and in
-// level 0 its values would outlive their delete markers.
+// A table that a trusted MANIFEST does not list is the leftover input of a finished compaction, or
+// unfinished output. If an untrusted MANIFEST's tables are all present and valid, only newer tables are
+// added. An older table would add nothing to those tables, and in level 0 its values would outlive their
+// delete markers. Newer tables are not added if the logs have all their commits, because a crash may have
+// torn such a table.
 //
-// Newer tables are not added if the logs have all their commits, because a crash may have torn such a table.
+// An ingested table is never newer than the tables before it, so only its id tells it from leftover input.
+// unknown holds the result of unknownIngestions.
 //
-// An ingested table is never newer than the tables before it, so only its id tells it from leftover input. It
-// is added if the MANIFEST is untrusted or lacks a newer table. That counts as a loss, because a crash may
-// have interrupted the ingestion before it had committed the table's index entries.
+// Even an intact MANIFEST is untrusted if it is older than a table or a log. Further tables may then be missing.
 func (v Salvager) chooseTables(
-	listed map[uint64]uint8, intact bool, found map[uint64]tableFile, logs []logFile,
+	listed map[uint64]uint8, intact bool, found map[uint64]tableFile, logs []logFile, unknown []uint64,
 ) (levels map[uint64]uint8, err error) {
 	newest := newestCommit(listed, found)
 	trusted := intact
 	levels = maps.Clone(listed)
-	why := errors.New("the manifest is missing, corrupt, or older than the tables")
+	why := errors.New("the manifest is missing, corrupt, or older than the other files")
 	for id := range listed {
 		t, ok := found[id]
 		if !ok && intact {
@@ -152,12 +155,11 @@ func (v Salvager) chooseTables(
 	}
 	incomplete := !trusted && len(levels) < len(listed)
 	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest) // A table has commits that the logs lack.
+	trusted = trusted && !needsNewer && len(unknown) == 0
 
 	var ingested []uint64
-	if !trusted || needsNewer {
-		ingested = ingestedAfter(listed, found)
-	}
-	if !trusted || len(ingested) > 0 {
+	if !trusted {
+		ingested = append(ingestedAfter(listed, found), unknown...)
 		v.ReportLoss(badger.ManifestFilename, why)
 	}
 
