@@ -218,7 +218,7 @@ func TestGuardReportsACorruptBlockOfAnOpenStore(t *testing.T) {
 				t.Errorf("the lookup has returned %v", err)
 			}
 		},
-		"scrub":  func(t *testing.T, s *Store) { mustVerify(t, s, false) },
+		"scrub": func(t *testing.T, s *Store) { mustVerify(t, s, false) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg, _ := storeWithOneTable(t)
