@@ -21,6 +21,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/salvage"
 )
 
 // stepKey has the number of the last complete step of a fileHistory.
@@ -31,8 +32,7 @@ type fileHistory struct {
 	layoutStore
 	random *rand.Rand
 
-	values     []map[Key]string // by step; a missing key has ""
-	isIngested map[Key]bool
+	values []map[Key]string // by step; a missing key has ""
 
 	mu      sync.Mutex
 	moments []string // atomic copies of the directory, oldest first
@@ -46,7 +46,7 @@ func fileCopyConfig(dir string) Config {
 }
 
 func newFileHistory(t *testing.T, seed uint64) *fileHistory {
-	h := &fileHistory{random: rand.New(rand.NewPCG(seed, 0)), isIngested: map[Key]bool{}}
+	h := &fileHistory{random: rand.New(rand.NewPCG(seed, 0))}
 	h.values = []map[Key]string{{stepKey: "0"}}
 
 	hooks := defaultHooks()
@@ -125,7 +125,6 @@ func (h *fileHistory) ingest() {
 	for _, c := range copies {
 		if !slices.Contains(namesOf(rest), c.Name) {
 			h.latest()[key(c.Name)] = "copy"
-			h.isIngested[key(c.Name)] = true
 		}
 	}
 }
@@ -178,9 +177,7 @@ func (h *fileHistory) startCopy(dir, description string) (hasReported bool) {
 		o, err := s.Get(k)
 		got := values(o)
 
-		// A table that is newer than the logs only adds records.
-		isEarlyCopy := h.isIngested[k] && got == "copy"
-		isRight := err == nil && (got == h.values[step][k] || got == h.values[next][k] || isEarlyCopy)
+		isRight := err == nil && (got == h.values[step][k] || got == h.values[next][k])
 		if !isRight && k != stepKey && !told.has(k.Partition) {
 			h.t.Fatalf("%s: the copy is at step %d and reports nothing, but %q has %.10q instead of %.10q; error: %v",
 				description, step, k.Name, got, h.values[step][k], err)
@@ -283,6 +280,34 @@ func TestFileCopyWithAManifestFromBeforeAnIngestion(t *testing.T) {
 	}
 }
 
+// The table would be there without its index entries, and without the earlier commits.
+func TestFileCopyWithALogFromBeforeAnIngestion(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		h := newFileHistory(t, 0)
+		before := h.step(h.flush)
+		for range 5 { // The two starts must not reach the number of the ingestion's commit.
+			mustPut(t, h.Store, key("filler"), replacingWrite("f"))
+		}
+		h.step(h.dropKey)
+		after := h.step(h.ingest)
+
+		dir := h.copyFiles(func(name string) string {
+			if kindOfFile(name) == disk.LogSuffix {
+				return before
+			}
+			return after
+		})
+		h.startCopy(copyDir(t, dir), "an old log")
+
+		mustClose(t, mustOpen(t, fileCopyConfig(dir)))
+		s, reports := openCountingReverts(t, fileCopyConfig(dir))
+		if reports.Load() > 0 {
+			t.Error("the second start has repeated the report")
+		}
+		expectCopies(t, s, numberedCopies(40, 44, "copy"))
+	})
+}
+
 // The MANIFEST lists a later table, which does not show that it is complete.
 func TestFileCopyWithAManifestFromDuringAnIngestion(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
@@ -308,6 +333,7 @@ func TestFileCopyWithAManifestFromDuringAnIngestion(t *testing.T) {
 }
 
 // A compaction has replaced an ingested table, while a log still has the commit that names the table.
+// A repair may also have rewritten the MANIFEST since.
 func TestCrashAfterACompactionOfAnIngestedTable(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
 		h := newFileHistory(t, 0)
@@ -320,6 +346,15 @@ func TestCrashAfterACompactionOfAnIngestedTable(t *testing.T) {
 		}
 		if h.startCopy(copyDir(t, crashed), "a crash") {
 			t.Error("the start has reported a loss")
+		}
+
+		levels := map[uint64]uint8{}
+		for _, info := range h.hooks.DB.Tables() {
+			levels[info.ID] = uint8(info.Level)
+		}
+		writeTracedFile(t, crashed, badger.ManifestFilename, salvage.NewManifest(levels))
+		if h.startCopy(copyDir(t, crashed), "a rewritten MANIFEST") {
+			t.Error("the start with a rewritten MANIFEST has reported a loss")
 		}
 	})
 }

@@ -519,7 +519,7 @@ func TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested(t *testing.T) {
 
 	// With this table, level 0 is compacted into the level above the last one.
 	other := write(numberedKey(0), 20_000)
-	_, err := other.Install()
+	_, err := other.Install(nil)
 	db.must(errors.Join(err, other.Close()))
 
 	const markerVersion = 2
@@ -540,7 +540,7 @@ func TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested(t *testing.T) {
 	await(t, "the compaction", func() bool {
 		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "discardAtOrBelow")
 	})
-	_, err = hidden.Install()
+	_, err = hidden.Install(nil)
 	err = errors.Join(err, hidden.Close())
 	*discardTS = markerVersion
 	lock.Unlock()

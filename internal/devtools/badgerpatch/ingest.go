@@ -31,7 +31,7 @@ const ingestionSource = `// An Ingestion is a compaction of the last level whose
 type Ingestion = interface {
 	OverlapBytes() int64
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
-	Install() (table uint64, err error)
+	Install(note []byte) (table uint64, err error)
 	Close() error
 }
 
@@ -133,9 +133,10 @@ func (in *ingestion) Write(keys, values [][]byte, version uint64, grew func(int6
 	return true, err
 }
 
-func (in *ingestion) Install() (table uint64, err error) {
+func (in *ingestion) Install(note []byte) (table uint64, err error) {
 	s := in.s
 	changeSet := buildChangeSet(&in.cd, in.built)
+	changeSet.Changes[0].ProtoReflect().SetUnknown(note)
 	if err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {
 		in.built = nil // The manifest may list the files.
 		return 0, err

@@ -268,7 +268,7 @@ func (in *Ingestion) Install(w *Batch) error {
 	in.grew(-in.bytes)
 	in.e.dataBytes.Add(in.bytes)
 
-	table, err := in.tables.Install()
+	table, err := in.tables.Install(salvage.CommitNote(in.e.LastCommitTS))
 	if err != nil {
 		return fmt.Errorf("install a table of copied records: %w", err)
 	}

@@ -19,7 +19,8 @@ type Ingestion = interface {
 	// The caller must sync the directory before Install.
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
 	// Install adds the tables to the MANIFEST, and then shows them to readers. It returns the id of one of them.
-	Install() (table uint64, err error)
+	// note is an encoded protobuf field, which the MANIFEST stores with that table.
+	Install(note []byte) (table uint64, err error)
 	// Close ends the reservation, and deletes the tables that the database does not use.
 	Close() error
 }

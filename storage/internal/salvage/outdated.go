@@ -2,12 +2,9 @@ package salvage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 
-	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/y"
-	"google.golang.org/protobuf/proto"
 
 	"cartwheel/storage/internal/codec"
 )
@@ -30,41 +27,42 @@ func ingestedTableIn(key, value []byte) (id uint64, ok bool) {
 	return id, err == nil
 }
 
-// unknownIngestions returns the ingested tables that the logs name, and that the MANIFEST has never
-// listed. manifest must be the valid prefix of that file.
-func unknownIngestions(manifest []byte, logs []logFile) (ids []uint64) {
+// unknownIngestions returns the ingested tables that the logs name, and that the MANIFEST has never listed.
+func unknownIngestions(past history, logs []logFile) (ids []uint64) {
 	for _, l := range logs {
 		ids = append(ids, l.ingested...)
 	}
-
-	for i, changes := range manifestRecords(manifest) {
-		for _, change := range changes {
-			// A rewrite sums up the history in the first record, where a later table may have replaced the ingested one.
-			ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == change.Id || i == 0 && id < change.Id })
-		}
-	}
-	return ids
+	return slices.DeleteFunc(ids, past.knows)
 }
 
-// manifestRecords returns the changes of each record in the valid prefix of a MANIFEST (see validManifestLength).
-func manifestRecords(manifest []byte) (records [][]*pb.ManifestChange) {
-	const recordHeaderBytes = 8
-	for at := len(manifestHeader); at < len(manifest); {
-		start := at + recordHeaderBytes
-		at = start + int(binary.BigEndian.Uint32(manifest[at:]))
+// areNewerTablesComplete reports whether the tables that have commits after newest are all that the
+// MANIFEST has missed. Badger numbers its tables consecutively, so any other unknown id may be a lost table.
+func areNewerTablesComplete(past history, found map[uint64]tableFile, newest uint64) bool {
+	isNewer := func(id uint64) bool { return found[id].newest > newest }
 
-		var record pb.ManifestChangeSet
-		if proto.Unmarshal(manifest[start:at], &record) != nil {
-			break // readManifest does not trust such a file.
+	var last uint64
+	for id := range found {
+		if isNewer(id) {
+			last = max(last, id)
 		}
-		records = append(records, record.Changes)
 	}
-	return records
+
+	for id := last; id > past.summedUp; id-- {
+		if !past.knows(id) && !isNewer(id) {
+			return false
+		}
+	}
+	return true
 }
 
-// lacksCommits reports whether a log continues after commits that neither the listed tables nor the other logs have.
-func lacksCommits(listed map[uint64]uint8, found map[uint64]tableFile, logs []logFile) bool {
+// lacksCommits reports whether a log or an ingested table follows commits that neither the listed tables
+// nor the logs have.
+func lacksCommits(past history, listed map[uint64]uint8, found map[uint64]tableFile, logs []logFile) bool {
 	flushed := newestCommit(listed, found)
+	last := lastCommitAfter(logs, flushed)
+	if past.commit > last {
+		return true
+	}
 
 	// Before the anchor existed, a compaction could drop the newest commit of the tables.
 	var anchor uint64
@@ -75,7 +73,6 @@ func lacksCommits(listed map[uint64]uint8, found map[uint64]tableFile, logs []lo
 		return false
 	}
 
-	last := lastCommitAfter(logs, flushed)
 	return slices.ContainsFunc(logs, func(l logFile) bool { return l.hasAnchor && l.last > last })
 }
 

@@ -4,6 +4,7 @@
 //	marker.go       the files that reveal a lost log
 //	tables.go       the tables that the MANIFEST must list
 //	outdated.go     the signs of a copy whose files are from different moments
+//	history.go      the past tables of the MANIFEST
 //	checkpoint.go   the rollback of an unchecked compaction
 //	rewrite.go      tables without their corrupt blocks; the bridge over level 0
 //	inspect.go      Badger's file formats

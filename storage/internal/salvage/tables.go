@@ -48,13 +48,14 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	unknown := unknownIngestions(data[:validManifestLength(data)], logs)
-	levels, err := v.chooseTables(listed, intact, found, logs, unknown)
+	past := readHistory(data)
+	levels, err := v.chooseTables(listed, intact, past, found, logs)
 	if err != nil {
 		return 0, err
 	}
-	if lacksCommits(levels, found, logs) {
-		v.ReportLoss("*"+disk.LogSuffix, errors.New("a write-ahead log continues after commits that no other file has"))
+	if lacksCommits(past, levels, found, logs) {
+		v.ReportLoss("*"+disk.LogSuffix, errors.New("a write-ahead log is missing, or older than the other files"))
+		intact = false // A new MANIFEST has no CommitNote, so the next start does not repeat the report.
 	}
 	unverified := map[uint64]string{}
 	for id := range levels {
@@ -131,11 +132,10 @@ func (v Salvager) MoveAllToLevel0() error {
 // torn such a table.
 //
 // An ingested table is never newer than the tables before it, so only its id tells it from leftover input.
-// unknown holds the result of unknownIngestions.
 //
-// Even an intact MANIFEST is untrusted if it is older than a table or a log. Further tables may then be missing.
+// Even an intact MANIFEST is untrusted if it has missed an ingestion, or a table that the directory lacks.
 func (v Salvager) chooseTables(
-	listed map[uint64]uint8, intact bool, found map[uint64]tableFile, logs []logFile, unknown []uint64,
+	listed map[uint64]uint8, intact bool, past history, found map[uint64]tableFile, logs []logFile,
 ) (levels map[uint64]uint8, err error) {
 	newest := newestCommit(listed, found)
 	trusted := intact
@@ -155,7 +155,9 @@ func (v Salvager) chooseTables(
 	}
 	incomplete := !trusted && len(levels) < len(listed)
 	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest) // A table has commits that the logs lack.
-	trusted = trusted && !needsNewer && len(unknown) == 0
+	lacksTables := needsNewer && !areNewerTablesComplete(past, found, newest)
+	unknown := unknownIngestions(past, logs)
+	trusted = trusted && !lacksTables && len(unknown) == 0
 
 	var ingested []uint64
 	if !trusted {
