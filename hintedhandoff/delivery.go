@@ -1,9 +1,11 @@
 package hintedhandoff
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -29,8 +31,8 @@ type delivery struct {
 }
 
 // deliverPage sends a page of hints to their recipients, and deletes each hint that all of its
-// recipients have acknowledged. It counts a page of which no hint was accepted towards
-// maxRejectedPages.
+// recipients have acknowledged and that W owners have. It counts a page of which no hint was accepted
+// towards maxRejectedPages.
 func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint) {
 	c := p.planDelivery(view, page)
 	p.prepare(ctx, c)
@@ -51,6 +53,7 @@ func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint)
 		p.rejectedPages++
 	}
 	p.mu.Unlock()
+	p.completeCopies(ctx, view, c)
 	p.deleteAcknowledged(ctx, view, c)
 }
 
@@ -179,50 +182,64 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 
 // sendTo sends a member the hints of c for which it is a recipient, and returns the number of hints
 // that the member acknowledged. It decrements c.acksNeeded for those hints, and records any error
-// in p. If the member is this node, the hints are merged locally. A member that does not respond is
-// skipped for the rest of the pass.
+// in p.
 func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *delivery) (accepted int) {
-	uuid := view.UUID(member)
-	p.mu.Lock()
-	unresponsive := p.unresponsive[uuid]
-	p.mu.Unlock()
-	if unresponsive || ctx.Err() != nil {
-		// This member did not respond to an earlier page of this pass, so every further page would
-		// wait for the same timeout.
-		return 0
-	}
-	items := make([]cluster.Item, 0, len(c.hintsFor[member]))
-	for _, i := range c.hintsFor[member] {
-		items = append(items, c.items[i])
-	}
-	var acked []bool
-	var err error
-	if member == view.Self {
-		acked, err = p.mergeLocally(ctx, items)
-	} else {
-		acked, err = p.h.cfg.Sender.Send(ctx, uuid, items)
-	}
+	acked, err := p.send(ctx, view, member, pick(c.items, c.hintsFor[member]))
 	if err != nil {
 		p.recordError(err)
-		// A member that refused a hint has responded, and may still accept the next page.
-		if _, refused := errors.AsType[*cluster.RefusedError](err); !refused {
-			p.mu.Lock()
-			p.unresponsive[uuid] = true
-			p.mu.Unlock()
-		}
 	}
 	// Count the acknowledgements even after an error, because some hints may have arrived before
 	// it.
-	for k, ok := range acked[:min(len(acked), len(items))] {
-		if ok {
+	for k, i := range c.hintsFor[member] {
+		if acked[k] {
 			accepted++
-			c.acksNeeded[c.hintsFor[member][k]]--
+			c.acksNeeded[i]--
 		}
 	}
-	if err == nil && accepted < len(items) {
-		p.recordError(fmt.Errorf("member %s acknowledged only %d of %d hints without reporting an error", uuid, accepted, len(items)))
-	}
 	return accepted
+}
+
+// send sends items to a member, and reports for each item whether the member has acknowledged it.
+// The error is nil only if it has acknowledged all. If the member is this node, the items are merged
+// locally. A member that does not respond is skipped for the rest of the pass.
+func (p *pass) send(ctx context.Context, view *cluster.View, member int, items []cluster.Item) (acked []bool, err error) {
+	uuid := view.UUID(member)
+	acked = make([]bool, len(items))
+	if err := cmp.Or(p.failureOf(uuid), ctx.Err()); err != nil {
+		return acked, err
+	}
+
+	var replies []bool
+	if member == view.Self {
+		replies, err = p.mergeLocally(ctx, items)
+	} else {
+		replies, err = p.h.cfg.Sender.Send(ctx, uuid, items)
+	}
+	copy(acked, replies)
+
+	// A member that refused a hint has responded, and may still accept the next page.
+	if _, refused := errors.AsType[*cluster.RefusedError](err); err != nil && !refused {
+		p.skip(uuid, err)
+	}
+	if err == nil && slices.Contains(acked, false) {
+		err = fmt.Errorf("member %s did not acknowledge all of %d hints, but reported no error", uuid, len(items))
+	}
+	return acked, err
+}
+
+// skip excludes a member from the rest of the pass, because every further page would wait for the
+// same timeout.
+func (p *pass) skip(uuid string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unresponsive[uuid] = err
+}
+
+// failureOf returns the error for which a member is skipped, or nil.
+func (p *pass) failureOf(uuid string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.unresponsive[uuid]
 }
 
 // mergeLocally merges hints into the local replica, for keys that this node now owns. It reports

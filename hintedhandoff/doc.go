@@ -16,16 +16,19 @@
 //	k is written again              n4 merges the new write into the hint
 //	n2 comes back                   n4 starts a pass for n2
 //	n4 sends the hint               n2 merges the hint into its replica and syncs it
-//	n2 acknowledges the hint        n4 deletes the hint, unless a write has changed it
+//	n2 acknowledges the hint        n4 asks n1 whether it has the write too, because W is 2
+//	n1 confirms the write           n4 deletes the hint, unless a write has changed it
 //
 // # Guarantees
 //
 //   - A hint is deleted only after every recipient has acknowledged it as durable, and only if
 //     neither the hint nor the ring has changed since it was sent. Hints never expire, and neither
 //     lack of space nor repeated failures cause their deletion.
+//   - A hint is kept until W owners have its write (copies.go).
 //   - Hints that are in the store after a restart are delivered like any others.
-//   - Failures of one owner do not delay the hints of other owners, except that
-//     [Config.Prepare] may wait for that owner until [PrepareTimeout] ends, once for each page.
+//   - Failures of one owner do not delay the hints of other owners, unless W needs that owner.
+//     However, each pass may wait once for its timeout, and [Config.Prepare] may wait for it until
+//     [PrepareTimeout] ends, once for each page.
 //   - An unreadable hint is deleted once its recipients are up, because anti-entropy can then
 //     deliver the write instead. See [Config.Missed].
 //

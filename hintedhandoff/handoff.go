@@ -36,7 +36,7 @@ type Handoff struct {
 }
 
 // ownerState is the delivery state of the hints for one owner. Handoff.mu guards it, except that
-// the running pass owns cursor and backoff.
+// the running pass owns cursor, unfinished and backoff.
 //
 // For example, with hints that are stored while n2 is down:
 //
@@ -60,12 +60,13 @@ type ownerState struct {
 	undeliverable int64    // number of hints that had to be kept
 	corrupt       int      // number of those hints that are unreadable
 
-	cursor    position // where the next pass starts
-	backoff   *backoff.ExponentialBackOff
-	retry     time.Time // the earliest time for the next pass
-	failures  int       // consecutive failed passes
-	lastErr   error
-	lastErrAt time.Time
+	cursor     position // where the next pass starts
+	unfinished *pass    // the last pass, if it has scanned all hints up to cursor without an error
+	backoff    *backoff.ExponentialBackOff
+	retry      time.Time // the earliest time for the next pass
+	failures   int       // consecutive failed passes
+	lastErr    error
+	lastErrAt  time.Time
 }
 
 // New returns a Handoff, which delivers no hints until Run is called.

@@ -40,9 +40,9 @@ type pass struct {
 	version uint64 // the ring version; the pass stops when it changes
 
 	mu            sync.Mutex
-	err           error           // the first error
-	unresponsive  map[string]bool // members that timed out, and are skipped from then on
-	rejectedPages int             // consecutive pages of which no hint was acknowledged
+	err           error            // the first error
+	unresponsive  map[string]error // members that timed out, and are skipped from then on
+	rejectedPages int              // consecutive pages of which no hint was acknowledged
 	delivered     int
 	waiting       map[string]bool // recipients that are down
 	undeliverable int64           // number of hints that have to be kept
@@ -57,11 +57,16 @@ type pass struct {
 //	stopped early       immediately, from where this pass stopped
 //	scanned all hints   after Config.Every, if needsPass reports a reason
 func (h *Handoff) runPass(ctx context.Context, o *ownerState) {
-	p := &pass{h: h, o: o, unresponsive: map[string]bool{}, waiting: map[string]bool{}}
+	p := &pass{h: h, o: o, unresponsive: map[string]error{}, waiting: map[string]bool{}}
 	start := o.cursor
 	end, atEnd := p.deliverPages(ctx)
-	// Only a pass from the first hint to the last knows how many hints are undeliverable.
-	complete := atEnd && start == position{}
+	// Only a scan from the first hint to the last knows how many hints are undeliverable.
+	hasSeenStart := start == position{} || p.continueCounts(o.unfinished)
+	complete := atEnd && hasSeenStart
+	o.unfinished = nil
+	if hasSeenStart && !atEnd && p.err == nil {
+		o.unfinished = p
+	}
 	if ctx.Err() == nil {
 		p.logOutcome(complete)
 	}
@@ -95,6 +100,19 @@ func (h *Handoff) runPass(ctx context.Context, o *ownerState) {
 			o.retry = o.lastPassEnd.Add(h.cfg.Every)
 		}
 	}
+}
+
+// continueCounts adds the hints that the previous pass has had to keep, and reports whether both passes
+// form one scan. Hints that need several passes would otherwise be sent again and again while they wait.
+func (p *pass) continueCounts(previous *pass) bool {
+	if previous == nil || previous.version != p.version {
+		return false
+	}
+
+	p.undeliverable += previous.undeliverable
+	p.corrupt += previous.corrupt
+	maps.Copy(p.waiting, previous.waiting)
+	return true
 }
 
 // logOutcome logs the result of the pass. Only the first of several consecutive failures is logged

@@ -11,11 +11,17 @@ import (
 // all owners of the key that have not been force-removed, including the next owners during a
 // membership change. The caller may modify the result.
 func hintRecipients(v *cluster.View, owner string, partition uint16, n int) []int {
-	members := v.Ring.Members()
-	if i, ok := v.Ring.Index(owner); ok && !members[i].Dead && v.Ring.Owns(i, partition, n) {
+	if i, isOwner := currentOwner(v, owner, partition, n); isOwner {
 		return []int{i}
 	}
 	return slices.Clone(v.Ring.Holders(partition, n))
+}
+
+// currentOwner returns the ring index of the member for which a hint was stored, and whether that
+// member still owns the key.
+func currentOwner(v *cluster.View, owner string, partition uint16, n int) (member int, isOwner bool) {
+	i, isMember := v.Ring.Index(owner)
+	return i, isMember && !v.Ring.Members()[i].Dead && v.Ring.Owns(i, partition, n)
 }
 
 // mayDeleteAfterDelivery reports whether a hint for owner may be deleted once the given members

@@ -45,7 +45,7 @@ type Store interface {
 }
 
 // Config holds the dependencies and limits of a Handoff. Store, Sender, View and Merge are
-// required.
+// required. W needs HasVersions.
 type Config struct {
 	Store  Store
 	Sender cluster.Sender
@@ -58,6 +58,11 @@ type Config struct {
 	Grace *cluster.Grace
 	// N returns the n_val of the key's bucket. If N is nil, all keys use the cluster's default.
 	N func(name string) int
+	// W returns the write quorum of the key's bucket among a number of owners, from 1 to that number. A
+	// hint is kept until so many owners have its write. If W is nil, the hint's own owner is enough.
+	W func(name string, owners int) int
+	// HasVersions asks an owner whether it has durably stored each item, or a newer version of it.
+	HasVersions func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error)
 	// Missed is called when a member is missing a write in a partition and no readable hint
 	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
@@ -75,6 +80,9 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	if c.N == nil {
 		c.N = func(string) int { return 0 }
+	}
+	if c.W == nil {
+		c.W = func(string, int) int { return 1 }
 	}
 	if c.Missed == nil {
 		c.Missed = func(string, uint16) {}

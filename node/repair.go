@@ -101,6 +101,7 @@ func (n *Node) openRepair() error {
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops, n.mustLogDelivery}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
 	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
 	c.Prepare = n.prepareHint
+	c.W, c.HasVersions = n.props.WriteQuorum, cleanup.NewHasVersions(n.peers.Call)
 	r.handoff = hintedhandoff.New(wire(n, c))
 	n.openCleanup()
 	r.scrubber = antientropy.NewScrubService(r.antiEntropy, n.store, n.dir, func() int { return len(n.losses.Unacknowledged()) })

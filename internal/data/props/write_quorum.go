@@ -1,5 +1,7 @@
 package props
 
+import "cartwheel/ring"
+
 // SmallestWriteQuorum returns the fewest nodes that can acknowledge a put or a delete without quorums
 // of its own, and how many of these nodes must be owners. replicas is the number of owners that
 // count, in the cluster or in one zone.
@@ -21,4 +23,17 @@ func (p Properties) SmallestWriteQuorum(replicas int) (nodes, owners int) {
 		owners = nodes
 	}
 	return nodes, owners
+}
+
+// WriteQuorum returns how many of the given number of owners acknowledge a put of the object with the given encoded name.
+func (s *Store) WriteQuorum(name string, owners int) int {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return 1 // The name does not belong to an object.
+	}
+
+	bucket := s.Set().Bucket(key.Type, key.Bucket)
+	bucket.RW = bucket.W // A smaller quorum of deletes must not decide.
+	nodes, _ := bucket.SmallestWriteQuorum(owners)
+	return nodes
 }
