@@ -5968,7 +5968,7 @@ components:
             - open
           type: string
         default_allow_mult:
-          description: The member's `--default-allow-mult` setting, which should be the same on all members. Absent if the member has not reported it.
+          description: The member's `--default-allow-mult` setting. The cluster's default changes only when all members have the same setting. Absent if the member has not reported it.
           type: boolean
         http:
           type: string
@@ -6928,7 +6928,6 @@ components:
                   - certificate
                   - settings
                   - clock
-                  - defaults
                   - tokens
                   - audit
                   - paused

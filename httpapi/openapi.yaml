@@ -2165,7 +2165,7 @@ components:
             additionalProperties: false
             properties:
               state: {$ref: "#/components/schemas/State"}
-              kind: {type: string, enum: [data_loss, not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
+              kind: {type: string, enum: [data_loss, not_ready, away, silent, link, fenced, disk, certificate, settings, clock, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
               member: {type: string, description: The member that the finding is about.}
               since: {type: string, format: date-time, description: "When the problem started, as far as this node can determine."}
               lasting: {type: boolean, description: "Present if the outage is permanent, or if a whole zone has been down ever since this node started."}
@@ -2280,7 +2280,7 @@ components:
         partitions: {type: integer, description: The number of partitions of which the member owns a replica.}
         share: {type: number, minimum: 0, maximum: 1}
         replaced_by: {type: string, description: "The name of the node that is replacing this removed member. If that node has taken over the name, `name` is the member's UUID."}
-        default_allow_mult: {type: boolean, description: "The member's `--default-allow-mult` setting, which should be the same on all members. Absent if the member has not reported it."}
+        default_allow_mult: {type: boolean, description: "The member's `--default-allow-mult` setting. The cluster's default changes only when all members have the same setting. Absent if the member has not reported it."}
         scheme: {type: string, enum: [http, https], description: "The scheme of the member's HTTP address. If the member accepts both, this is the scheme of the current request."}
         tls:
           type: object

@@ -5,43 +5,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
-
-// A member with a different --default-allow-mult is named in every node's log, and in /cluster.
-func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
-	longtest.Heavy(t)
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		logs := map[string]*nodetest.LogBuffer{}
-		nodes := env.StartCluster(3, func(c *node.Config) {
-			logs[c.Name] = &nodetest.LogBuffer{}
-			c.Logger = slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelWarn}))
-			c.NoDefaultSiblings = c.Name == "n2"
-		})
-		time.Sleep(time.Minute)
-		const words = "a different --default-allow-mult"
-		for name, others := range map[string]string{"n1": `others=n2`, "n2": `others="n1, n3"`, "n3": `others=n2`} {
-			// The node may have learned of the other members one at a time.
-			got := logs[name].String()
-			if count := strings.Count(got, words); !strings.Contains(got, others) && !strings.Contains(got, `others="n3, n1"`) || count < 1 || count > 2 {
-				t.Errorf("%s: want %s once:\n%s", name, others, got)
-			}
-		}
-		for _, m := range nodes {
-			body := m.Want(200, "GET", "/cluster", "").Body
-			if !strings.Contains(body, "true on n1, n3 but false on n2") {
-				t.Errorf("%s: the health summary does not mention the difference: %s", m.Config.Name, body)
-			}
-			if strings.Count(body, `"default_allow_mult":true`) != 2 || strings.Count(body, `"default_allow_mult":false`) != 1 {
-				t.Errorf("%s: %s", m.Config.Name, body)
-			}
-		}
-	})
-}
 
 // A single node with N=3 warns that each key has only one replica.
 func TestRingSmallerThanNIsLogged(t *testing.T) {

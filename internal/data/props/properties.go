@@ -70,8 +70,8 @@ func ParseResolve(s string) (Resolve, bool) {
 	return Resolve(max(i, 0)), i >= 0
 }
 
-// Defaults holds the default values that come from the node's configuration. They are not
-// replicated with the document, so all nodes need the same configuration.
+// Defaults holds the default values that come from the node's configuration. AllowMult applies
+// only until the document records the cluster's value (default_allow_mult.go).
 type Defaults struct {
 	AllowMult bool // keep concurrent writes as siblings; types other than "default" always default to true
 	N         int  // replicas of each object; at least 1

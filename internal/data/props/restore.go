@@ -65,13 +65,16 @@ type RestoreNotes struct {
 // reset is true. The change of a type comes before those of its buckets. If bucket is not empty,
 // only that bucket and its type typ are considered. Lacking fails if the document is corrupt, too
 // large or has an invalid value, or if a type exists in s with a data type or a consistency other than
-// the backup's.
+// the backup's. It also fails if the restored buckets would inherit another default of allow_mult.
 func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, notes RestoreNotes, err error) {
 	if err := checkSavedSize(document); err != nil {
 		return nil, notes, err
 	}
 	saved, err := decodeDocument(document)
 	if err != nil {
+		return nil, notes, err
+	}
+	if err := s.checkSavedDefaultAllowMult(saved, typ, bucket); err != nil {
 		return nil, notes, err
 	}
 	adaptToN := s.newNAdapter(saved)

@@ -315,6 +315,9 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 		if k.isType() {
 			types[k.typ] = true
 		}
+		if k == flagsKey && m.adoptDefaultAllowMult() {
+			types[defaultType] = true
+		}
 	}
 	m.refreshBucketsOfTypes(types)
 	return m, changed
