@@ -27,8 +27,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 // The context consists of a format version, bind, the clock and a checksum. It uses standard base64
 // with padding, because some clients decode and re-encode it and support no other form.
-func EncodeContext(c Clock, bind uint64) string {
-	b := append(make([]byte, 0, 32+24*len(c)), formatContext)
+func EncodeContext(c Clock, bind uint64) string { return encodeContext(formatContext, c, bind) }
+
+func encodeContext(format byte, c Clock, bind uint64) string {
+	b := append(make([]byte, 0, 32+24*len(c)), format)
 	b = binary.BigEndian.AppendUint64(b, bind)
 	b = appendClock(b, c)
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -50,10 +52,14 @@ func PlainContext(text string) string { return toURLAlphabet.Replace(text) }
 // base64 alphabets, with or without padding. The error is [ErrContextDamaged] or
 // [ErrContextForeign].
 func DecodeContext(text string, bind uint64) (Clock, error) {
+	return decodeContext(formatContext, text, bind)
+}
+
+func decodeContext(format byte, text string, bind uint64) (Clock, error) {
 	// Strict rejects non-zero trailing bits. Line breaks need a separate check, because the base64
 	// decoder skips them.
 	b, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(toStandardAlphabet.Replace(text), "="))
-	if err != nil || strings.ContainsAny(text, "\r\n") || len(b) < 1+8+1+4 || b[0] != formatContext {
+	if err != nil || strings.ContainsAny(text, "\r\n") || len(b) < 1+8+1+4 || b[0] != format {
 		return nil, ErrContextDamaged
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])

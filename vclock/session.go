@@ -68,7 +68,7 @@ func decodeSessionEntry(text string, bind uint64) (Clock, error) {
 	if text == NewSession {
 		return nil, nil
 	}
-	switch c, err := DecodeContext(text, bind); err {
+	switch c, _, err := DecodeAnyContext(text, bind); err {
 	case nil:
 		return c, nil
 	case ErrContextForeign:
@@ -93,8 +93,9 @@ func decodeSessionEntry(text string, bind uint64) (Clock, error) {
 	return c, nil
 }
 
-// maxWholeClock is the number of actors up to which a token may hold an object's whole clock.
-const maxWholeClock = MaxSessionDots / 4
+// maxWholeClock is the number of actors up to which a token may hold an object's whole clock. A response
+// has the token beside the context, and both must fit into the 4 KiB of headers that nginx accepts by default.
+const maxWholeClock = 64
 
 // AdvanceSession returns the dots of a session that had the dots seen, and has now read or written o.
 // The result has the dots of all siblings, including tombstones, and the dots of seen that o does not
