@@ -43,3 +43,9 @@ func checkClusterRelease(self cluster.Node, peers []gossip.Peer) error {
 		"the node then needs an empty data directory, and joins without --replace",
 		errOlderCluster, peers[older].Name, cluster.TooOldAdvice, self.Name)
 }
+
+// hasPreviousRelease reports whether a member was last seen with cluster.PreviousRelease.
+func (n *Node) hasPreviousRelease() bool {
+	g := n.gossip.Load()
+	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return p.Release == cluster.PreviousRelease })
+}

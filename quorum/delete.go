@@ -22,6 +22,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 	w.HasRead = r.HasRead || !r.HasContext
 	if r.DataType == crdt.None {
 		w.Context, w.Deleted = r.Context, true
+		w.IsContextShort = r.IsContextShort
 	} else {
 		w.Update = &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context.Unmarked(), HasContext: r.HasContext}
 	}

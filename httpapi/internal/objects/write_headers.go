@@ -97,9 +97,10 @@ func (q *Request) parseContext() *web.Error {
 	if text == "" || q.Action == keyops.Delete && q.Kind != keyops.OrdinaryType {
 		return nil
 	}
-	switch clock, err := vclock.DecodeContext(text, q.KeyHash); {
+	switch clock, isShort, err := vclock.DecodeAnyContext(text, q.KeyHash); {
 	case err == nil:
 		q.Context, q.HasContext = clock, true
+		q.IsContextShort = isShort
 		return nil
 	case isSessionToken(text, q.KeyHash):
 		return tokenAsContextError("X-Riak-Vclock")
@@ -112,7 +113,7 @@ func (q *Request) parseContext() *web.Error {
 
 // isSessionToken reports whether text is a session token of any key, as opposed to a context or corrupt text.
 func isSessionToken(text string, keyHash uint64) bool {
-	if _, err := vclock.DecodeContext(text, keyHash); err == nil || errors.Is(err, vclock.ErrContextForeign) {
+	if _, _, err := vclock.DecodeAnyContext(text, keyHash); err == nil || errors.Is(err, vclock.ErrContextForeign) {
 		return false
 	}
 	_, err := vclock.DecodeSession(text, keyHash)

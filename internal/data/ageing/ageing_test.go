@@ -21,34 +21,6 @@ func afterRestarts(n int, s vclock.Sibling) vclock.Object {
 	return o
 }
 
-func TestLongContextFollowsTheEncoding(t *testing.T) {
-	for n := range 300 {
-		o := afterRestarts(n, vclock.Sibling{})
-		if size := len(vclock.EncodeContext(o.Clock, 1)); (Of(o, 0) == LongContext) != (size >= 3000) {
-			t.Fatalf("a context of %d bytes has the symptom %d", size, Of(o, 0))
-		}
-	}
-}
-
-func TestRequestMarkersCountOnlyInAnOldKey(t *testing.T) {
-	for restarts, want := range map[int]Symptom{9: None, 80: LongContext} {
-		var record vclock.Record
-		var actors *vclock.Actors
-		for i := range 300 {
-			if i < restarts {
-				actors = vclock.NewActors(uint64(i + 1))
-			}
-			w := vclock.Write{Context: record.Object.Context(), RequestID: vclock.RequestID{1, byte(i), byte(i >> 8)}, Time: vclock.Time(i + 1)}
-			record = record.Put([]vclock.Write{w, w.Repeated(), w.Retried()}[i%3], actors)
-		}
-
-		size := len(vclock.EncodeContext(record.Object.Clock, 1))
-		if got := Of(record.Object, 0); got != want || size < 3000 {
-			t.Errorf("after %d restarts, a context of %d bytes has the symptom %d, want %d", restarts, size, got, want)
-		}
-	}
-}
-
 func TestSymptoms(t *testing.T) {
 	half := make([]byte, 512<<10)
 	typed := crdt.Map.ContentType()
@@ -61,6 +33,7 @@ func TestSymptoms(t *testing.T) {
 		"half of the limit": {1, vclock.Sibling{Value: half, ContentType: typed}, LargeDataType},
 		"below both limits": {499, vclock.Sibling{Value: half[1:], ContentType: typed}, None},
 		"old data type":     {500, vclock.Sibling{ContentType: typed}, LongContext},
+		"old plain value":   {5000, vclock.Sibling{}, None},
 		"tombstone":         {500, vclock.Sibling{Deleted: true}, None},
 	} {
 		if got := Of(afterRestarts(test.restarts, test.sibling), 0); got != test.want {
@@ -76,9 +49,9 @@ func commit(t *Tracker, name string, o vclock.Object) {
 func TestTrackerIsBoundedAndForgetsExpiredKeys(t *testing.T) {
 	tracker := NewTracker(0)
 	for i := range 2 * MaxKeys {
-		commit(tracker, fmt.Sprint(i), afterRestarts(300, vclock.Sibling{Expiry: 1000}))
+		commit(tracker, fmt.Sprint(i), afterRestarts(500, vclock.Sibling{ContentType: crdt.Map.ContentType(), Expiry: 1000}))
 	}
-	commit(tracker, "0", afterRestarts(300, vclock.Sibling{}))
+	commit(tracker, "0", afterRestarts(500, vclock.Sibling{ContentType: crdt.Map.ContentType()}))
 
 	if got := tracker.Symptoms(time.UnixMilli(999)); len(got) != MaxKeys {
 		t.Errorf("the tracker has %d keys", len(got))
@@ -89,7 +62,7 @@ func TestTrackerIsBoundedAndForgetsExpiredKeys(t *testing.T) {
 }
 
 func TestLoadedKeysAreChecked(t *testing.T) {
-	aged := afterRestarts(300, vclock.Sibling{})
+	aged := afterRestarts(500, vclock.Sibling{ContentType: crdt.Map.ContentType()})
 	tracker := NewTracker(0)
 	for _, name := range []string{"\xff", "gone", "deleted during the read"} {
 		commit(tracker, name, aged)

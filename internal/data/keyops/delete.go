@@ -35,6 +35,7 @@ func (op *Op) delete(ctx context.Context) error {
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,
 		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion), HasRead: why != 0,
 		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.
+	del.IsContextShort = op.IsContextShort
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
 	op.Result.Receipt = done.Receipt

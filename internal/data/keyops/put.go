@@ -59,6 +59,7 @@ func (op *Op) putOnce(ctx context.Context, expiry int64) error {
 		return err
 	}
 	put := quorum.PutRequest{Context: op.Context, Expiry: expiry, ContentType: op.ContentType, Meta: op.Meta, HasRead: why != 0}
+	put.IsContextShort = op.IsContextShort
 	if put.Value, err = op.admitWrite(); err != nil {
 		return err
 	}
@@ -151,5 +152,5 @@ func (op *Op) ContextAfterPut() string {
 	if len(siblings) != 1 || siblings[0].RequestID != op.RequestID || siblings[0].Deleted {
 		return ""
 	}
-	return op.EncodeContext(o.Context())
+	return op.contextOf(o)
 }

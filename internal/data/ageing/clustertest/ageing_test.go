@@ -80,50 +80,6 @@ func wantWarnings(t *testing.T, nodes []*nodetest.Node, want bool, bucket, key, 
 	}
 }
 
-func TestPlainKeyWarnsBeforeItFailsAndCanBeMoved(t *testing.T) {
-	longtest.Heavy(t)
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		const bucket, path, line = "/v1/buckets/b", "/v1/buckets/b/keys/k", `{"op":"put","key":"k","value":"1"}`
-		nodes := env.StartCluster(4, nodetest.TwoPartitions)
-		m := nodes[0]
-		k := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
-
-		ageKey(env, nodes, k, 150, overwrite)
-		wantWarnings(t, nodes, false, bucket, "/keys/k", "1", line)
-		wantReported(t, nodes, "")
-
-		ageKey(env, nodes, k, 70, overwrite)
-		wantWarnings(t, nodes, true, bucket, "/keys/k", "1", line)
-		wantReported(t, nodes, path)
-
-		restarts := 0
-		for ; headerBytes(t, m.Want(200, "GET", path, "")) <= nginxLimit; restarts++ {
-			ageKey(env, nodes, k, 1, overwrite)
-			put := m.Want(200, "PUT", path+"?returnbody=true&w=all", "42", asJSON...)
-			if size := headerBytes(t, put); warns(put) && size > nginxLimit {
-				t.Fatalf("the warning makes the headers %d bytes long", size)
-			}
-		}
-		if restarts < 5 {
-			t.Fatalf("reads fail only %d restarts after the warning", restarts)
-		}
-
-		old := m.Want(200, "GET", path+"?pr=all&include_context=false", "")
-		put := m.Want(204, "PUT", path+"-2", old.Body, asJSON...)
-		deleted := m.Want(204, "DELETE", path, "")
-		moved := m.Want(200, "GET", path+"-2", "")
-		for _, r := range []nodetest.Response{old, put, deleted, moved} {
-			if warns(r) || headerBytes(t, r) > 1000 {
-				t.Errorf("a step of the move has the headers %v", r.Header)
-			}
-		}
-		if moved.Body != "42" {
-			t.Errorf("the moved value is %q", moved.Body)
-		}
-		wantReported(t, nodes, "")
-	})
-}
-
 func TestMapWarnsBeforeItFailsAndCanBeMoved(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -189,8 +145,17 @@ func TestNamesSurviveRestartsAndNeedPermission(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		const path = "/v1/buckets/private/keys/%1B%5B2J%20%3Cb%3E%24%2B%FF"
+		operation, _, err := crdt.ParseOperation(crdt.Counter, []byte("1"))
+		nodetest.Must(t, err)
+		increment := func(r vclock.Record, actors *vclock.Actors) vclock.Record {
+			replica := crdt.Replica{Actors: actors, Time: r.Object.LatestTime() + 1, Now: time.Now(), MaxBytes: 1 << 20}
+			r, _, err := crdt.Apply(r, &crdt.Update{Operation: operation}, replica)
+			nodetest.Must(t, err)
+			return r
+		}
+
 		nodes := env.StartCluster(1, nodetest.TwoPartitions)
-		ageKey(env, nodes, ring.Key{Type: ring.DefaultType, Bucket: "private", Key: "\x1b[2J <b>$+\xff"}, 250, overwrite)
+		ageKey(env, nodes, ring.Key{Type: ring.DefaultType, Bucket: "private", Key: "\x1b[2J <b>$+\xff"}, 500, increment)
 		nodes[0].Stop()
 		env.Restart(nodes, 0)
 		env.AwaitSettled(nodes...)
@@ -198,7 +163,7 @@ func TestNamesSurviveRestartsAndNeedPermission(t *testing.T) {
 		nodes[0].Want(200, "GET", path, "")
 
 		// A crash must not lose the names either, so the running node saves them.
-		ageKey(env, nodes, ring.Key{Type: ring.DefaultType, Bucket: "private", Key: "second"}, 250, overwrite)
+		ageKey(env, nodes, ring.Key{Type: ring.DefaultType, Bucket: "private", Key: "second"}, 500, increment)
 		time.Sleep(11 * time.Second)
 		file := filepath.Join(nodes[0].Config.DataDir, "aged-keys")
 		saved, err := os.ReadFile(file)

@@ -61,10 +61,6 @@ var catalogue = []recipe{
 	{name: "sketch", page: dataTypesPage, first: "HLL=", last: "returnbody"},
 	{name: "retry loop", page: "docs/develop/retries.md", first: "ID=", last: "add_five\n"},
 	{name: "cart as a set", page: "examples/cart/README.md", first: "CARTS=", last: "returnbody"},
-	{
-		name: "move a value", page: longLivedPage, first: "theme?pr=all", last: "DELETE", isChain: true, confirmation: "moved",
-		setup: "curl -fsS -X PUT $KEYS/theme --json 1234",
-	},
 	{name: "help of get", help: "get", first: "get fruit apple --context-only", last: "put fruit", setup: "cartwheel put fruit apple 1"},
 	{name: "help of delete", help: "delete", first: "get fruit pear", last: "delete fruit", setup: "cartwheel put fruit pear 1"},
 	{name: "set.sh", script: "cart/set.sh", isChain: true},
