@@ -28,7 +28,7 @@ import (
 // of the other owners.
 //
 // After an error, the hint is delivered but kept, so that a later pass can add the correction.
-// When the errors have lasted for crdt.RecentRetryAge, the node warns and stops keeping the hint.
+// When the errors have lasted for crdt.RecentRetryAge, the node warns, and keeps the hint only until W owners have it.
 func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (hintedhandoff.Prepared, error) {
 	unchanged := hintedhandoff.Prepared{Stored: hint.Object}
 	if !crdt.TypeOf(hint.Object).HasIncrements() {

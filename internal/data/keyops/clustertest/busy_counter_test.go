@@ -57,15 +57,20 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		apart, wait time.Duration // the times before and after the first owner is reachable
+		w           int
 		hints       int64
 		want        int
 	}{
-		"they return":     {0, time.Minute, 1, laterIncrements + 1},
-		"the hint is old": {crdt.RecentRetryAge + time.Minute, time.Minute, 1, laterIncrements + 1},
-		"they stay away":  {0, crdt.RecentRetryAge + 3*time.Minute, 0, laterIncrements + 2},
+		"they return":             {0, time.Minute, 2, 1, laterIncrements + 1},
+		"the hint is old":         {crdt.RecentRetryAge + time.Minute, time.Minute, 2, 1, laterIncrements + 1},
+		"they stay away":          {0, crdt.RecentRetryAge + 3*time.Minute, 2, 1, laterIncrements + 1},
+		"they stay away with w=1": {0, crdt.RecentRetryAge + 3*time.Minute, 1, 0, laterIncrements + 2},
 	} {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			fallback, owner := c.other, c.owners[0]
+			owner.Want(204, "PUT", "/types/counters/buckets/b/props", fmt.Sprintf(`{"props":{"w":%d}}`, test.w), "Content-Type", "application/json")
+			c.AwaitMetadata(c.nodes)
+
 			rest := []*nodetest.Node{c.owners[1], c.owners[2], c.forwarder}
 			c.CutApart([]*nodetest.Node{fallback, owner}, rest)
 			c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{owner})
@@ -84,7 +89,7 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 			if hints := fallback.Store.Stats().HintCount; hints != test.hints {
 				t.Errorf("the fallback node has %d hints, want %d", hints, test.hints)
 			}
-			if hasWarned := strings.Contains(c.Logs.String(), "may count twice"); hasWarned != (test.hints == 0) {
+			if hasWarned := strings.Contains(c.Logs.String(), "may count twice"); hasWarned != (test.wait > crdt.RecentRetryAge) {
 				t.Errorf("the log has a warning: %t", hasWarned)
 			}
 
