@@ -20,6 +20,7 @@ type (
 	ChangeLogRule = derived.ChangeLogRule // defines the change logs of a store
 	ChangeLog     = derived.ChangeLog     // the state of a change log
 	LoggedChange  = derived.LoggedChange  // one entry of a change log
+	DueEntries    = derived.DueEntries    // selects entries of an index of expiry times
 	BucketWatch   = derived.BucketWatch   // waits for the next entry of one bucket in a change log
 )
 
@@ -100,6 +101,19 @@ func (s *Store) ReadChanges(scope string, log ChangeLog, from uint64, visit func
 // ErrNotWritten.
 func (s *Store) TrimChangeLog(scope string, before time.Time, maxBytes int64) (more bool, err error) {
 	return s.derived.TrimChangeLog(scope, before, maxBytes)
+}
+
+// ReplaceChangeLog discards a scope's log, if there is one, and starts a log with a new ID. The only error is ErrNotWritten.
+func (s *Store) ReplaceChangeLog(scope string) error { return s.derived.ReplaceChangeLog(scope) }
+
+// LoggedExpiry is the version of the entries that [Store.LogExpiries] adds to a change log.
+const LoggedExpiry = derived.LoggedExpiry
+
+// LogExpiries durably moves entries from an index of expiry times, which need not be ready, to the change logs of their
+// records. It moves a limited number. If it should be called again, resumeAt is the next due.From, and otherwise it is "".
+// The error is ErrClosed or ErrNotWritten.
+func (s *Store) LogExpiries(due DueEntries) (resumeAt string, err error) {
+	return s.derived.LogExpiries(due)
 }
 
 // DeleteUnusedChangeLogs is like [Store.DeleteUnusedIndexes], for the logs that were ended or replaced.

@@ -44,7 +44,7 @@ type ChangeLog struct {
 type LoggedChange struct {
 	Sequence uint64
 	Name     string
-	Version  uint64 // see storage.LoggedVersion; also 0 if a linearizable key has another value with the same version
+	Version  uint64 // see storage.LoggedVersion and LoggedExpiry; also 0 if a linearizable key has another value with the same version
 }
 
 const logStatePrefix = "log:"
@@ -122,6 +122,29 @@ func (d *Data) newLog(scope string) *changeLog {
 		l.End = l.Horizon
 	}
 	return &changeLog{ChangeLog: l, scope: scope}
+}
+
+func (d *Data) ReplaceChangeLog(scope string) error {
+	return d.writeDerived(func(w *engine.Batch) error {
+		old := d.mu.logs[scope]
+		if old == nil {
+			return nil
+		}
+
+		log := d.newLog(scope)
+		if err := w.Add(d.logStateEntry(scope, log.ChangeLog)); err != nil {
+			return err
+		}
+		if err := w.Commit(); err != nil {
+			return err
+		}
+
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		old.wakeAllLocked()
+		d.mu.logs[scope] = log
+		return nil
+	})
 }
 
 func nextSequence(last uint64, now time.Time) uint64 {

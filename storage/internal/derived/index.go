@@ -18,6 +18,7 @@ import (
 // The invariant is that every durable local record has all its entries in every ready index. Surplus entries are allowed,
 // so a reader must check each entry against its record. The batch writer therefore adds a record's new entries before the
 // record, and deletes its old entries after the record, which is safe even if a crash separates the three steps.
+// An index of expiry times lacks the entries that it has passed on to a change log (see expiry.go).
 
 // IndexID identifies an index. An id must always stand for the same rule for computing entries.
 type IndexID uint64
@@ -188,7 +189,16 @@ func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte,
 	if !before.Ready {
 		return ErrIndexNotReady
 	}
-	err := d.DB.View(func(txn engine.Snapshot) error {
+	err := d.scanEntries(id, prefix, from, visit)
+	if after, _ := d.IndexState(id); err == nil && after != before {
+		return ErrIndexNotReady
+	}
+	return err
+}
+
+// scanEntries is like ScanIndex, but does not require the index to be complete.
+func (d *Data) scanEntries(id IndexID, prefix, from string, visit func(key []byte, txn engine.Snapshot) bool) error {
+	return d.DB.View(func(txn engine.Snapshot) error {
 		keyPrefix := IndexEntry{id, prefix}.databaseKey()
 		err := txn.Iterate(keyPrefix, []byte(from), func(key, value []byte) bool {
 			if form, _, err := codec.Unseal(key, value); err != nil || form != codec.FormIndexEntry {
@@ -203,8 +213,4 @@ func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte,
 		}
 		return err
 	})
-	if after, _ := d.IndexState(id); err == nil && after != before {
-		return ErrIndexNotReady
-	}
-	return err
 }
