@@ -109,7 +109,7 @@ func (s *sender) sendUpdate(ctx context.Context, u *feed.Update) *web.Error {
 	defer buffers.Put(buffer)
 	b, e := s.appendEvents(ctx, (*buffer)[:0], u.Events)
 	clear(u.Events) // A client that blocks the last write does not keep the events in memory.
-	if e == nil && u.Cursor != "" {
+	if e == nil {
 		b = s.q.format.appendCursor(b, u)
 	}
 	if e == nil && u.CaughtUp && !s.q.follow {

@@ -124,7 +124,7 @@ func (g *Group) sendUpdates(s *sender, r *http.Request, w *feed.Watcher) *web.Er
 		switch {
 		case s.err != nil, u.CaughtUp && !s.q.follow:
 			return nil
-		case s.q.follow || u.Cursor == "":
+		case s.q.follow:
 		case u.Waiting == "":
 			giveUpAt = time.Time{}
 		default:

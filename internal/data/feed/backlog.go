@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 	"slices"
 	"time"
+
+	"cartwheel/storage"
 )
 
 const (
@@ -14,6 +16,8 @@ const (
 	retryDelay = 500 * time.Millisecond
 	// maxGroupKeys limits the keys that are read for one group of events.
 	maxGroupKeys = 512
+	// maxExpiryHold limits how long the entry of an expiry waits for the reader's clock. A clock that differs more is wrong.
+	maxExpiryHold = 30 * time.Second
 )
 
 // entry is a log entry that a reader has fetched.
@@ -26,6 +30,20 @@ type entry struct {
 	due     time.Time // when the key is read even though no majority has logged this version
 	failed  bool      // the key could not be read, so it is not read again before due
 	done    bool      // the entry has been sent or skipped
+}
+
+// isExpiry reports whether the entry says that a value has expired. Such an entry names no version, and any read that starts
+// after its due time includes it.
+func (e *entry) isExpiry() bool { return e.version == storage.LoggedExpiry }
+
+// clockLead returns how far the member's time of an entry is ahead of the reader's time now. An earlier read could still
+// show a value that has expired for the member.
+func (e *entry) clockLead(now time.Time) time.Duration {
+	lead := time.UnixMicro(int64(e.sequence)).Sub(now)
+	if lead < 0 || lead > maxExpiryHold {
+		return 0
+	}
+	return lead
 }
 
 // queue holds the entries of one member's log that follow the cursor's position.
@@ -98,8 +116,13 @@ type change struct {
 	// includes those of the member's earlier entries.
 	logged []loggedVersion
 	isDue  bool
+	// expiredBy is when the change was selected, if the entry of an expiry was due by then. Otherwise it is zero.
+	expiredBy  time.Time
+	willExpire bool // the event has a value that has yet to expire
 	outcome
 }
+
+func (c *change) hasExpiry() bool { return !c.expiredBy.IsZero() }
 
 type loggedVersion struct {
 	member            memberID
@@ -144,13 +167,17 @@ func (c *change) withdrawVote(member memberID) {
 type backlog struct {
 	queues map[memberID]*queue
 	sent   sentVersions
-	reads  readHistory
+	// expired has the keys whose expiry has been sent, and that have nothing left to expire. The entries of the other owners
+	// for that expiry need no event.
+	expired sentVersions
+	reads   readHistory
 }
 
 // forgetSent makes every entry that the cursor has not passed need a new event. That includes the entries that are done but
 // wait behind another entry, because a watcher that joins at the cursor has not got their events.
 func (b *backlog) forgetSent() {
 	b.sent.forgetAll()
+	b.expired.forgetAll()
 	for _, q := range b.queues {
 		for i := range q.entries {
 			q.entries[i].done = false
@@ -180,7 +207,11 @@ func (b *backlog) selectChanges(now time.Time, majority int) (changes []*change,
 			if !isDue && (next.IsZero() || e.due.Before(next)) {
 				next = e.due
 			}
-			if !isDue && e.failed {
+			if !isDue && (e.failed || e.isExpiry()) {
+				continue
+			}
+			if e.isExpiry() && b.expired.has(e.key, e.version) {
+				e.done, canSkip = true, true
 				continue
 			}
 			if c == nil {
@@ -188,12 +219,16 @@ func (b *backlog) selectChanges(now time.Time, majority int) (changes []*change,
 				byKey[e.key] = c
 				changes = append(changes, c)
 			}
+			c.first = min(c.first, e.sequence)
+			if e.isExpiry() {
+				c.expiredBy, c.isDue = now, true
+				continue
+			}
 			if last := len(c.logged) - 1; last >= 0 && c.logged[last].member == member {
 				c.logged = c.logged[:last]
 			}
 			isVote := b.reads.isAfterLastRead(e.votedIn, e.key)
 			c.logged = append(c.logged, loggedVersion{member: member, sequence: e.sequence, version: e.version, isVote: isVote})
-			c.first = min(c.first, e.sequence)
 			c.isDue = c.isDue || isDue || c.countLogged(e.version, anyEntry) >= majority
 		}
 	}
@@ -224,20 +259,33 @@ func (b *backlog) settle(c *cursor, changes []*change, now time.Time) (events []
 			b.reads.recordRead(ch.key)
 		}
 		// An entry with the version 0 may stand for another value with the version that was sent.
-		if ch.event != nil && (!b.sent.has(ch.key, ch.version) || ch.version != 0 && ch.countLogged(0, anyEntry) > 0) {
+		mayLookDifferent := ch.hasExpiry() || ch.version != 0 && ch.countLogged(0, anyEntry) > 0
+		if ch.event != nil && (mayLookDifferent || !b.sent.has(ch.key, ch.version)) {
 			events = append(events, ch.event)
-			b.sent.record(ch.key, ch.version, ch.isAgreed)
+			b.recordEvent(ch)
 		}
 	}
 	return events
 }
 
+func (b *backlog) recordEvent(c *change) {
+	b.sent.record(c.key, c.version, c.isAgreed)
+	if c.hasExpiry() || c.willExpire {
+		b.expired.record(c.key, storage.LoggedExpiry, !c.willExpire)
+	}
+}
+
 // settleEntry marks a member's entry for the key as done if the event includes it, and otherwise delays it.
 func (c *change) settleEntry(member memberID, e *entry, now time.Time) {
 	i := slices.IndexFunc(c.logged, func(l loggedVersion) bool { return l.member == member })
+	isSelected := i >= 0 && e.sequence <= c.logged[i].sequence
+	if e.isExpiry() {
+		isSelected = !e.due.After(c.expiredBy)
+	}
+
 	switch {
-	case i < 0 || e.sequence > c.logged[i].sequence: // The entry was not selected.
-	case c.event != nil && c.logged[i].isIncluded:
+	case !isSelected:
+	case c.event != nil && (e.isExpiry() || c.logged[i].isIncluded):
 		e.done = true
 	case c.event != nil || c.err != nil:
 		e.failed, e.due = true, now.Add(retryDelay)

@@ -15,7 +15,7 @@ type testBacklog struct {
 
 func newTestBacklog() *testBacklog {
 	return &testBacklog{
-		backlog: backlog{queues: map[memberID]*queue{0: {}, 1: {}, 2: {}}, sent: newSentVersions()},
+		backlog: backlog{queues: map[memberID]*queue{0: {}, 1: {}, 2: {}}, sent: newSentVersions(), expired: newSentVersions()},
 		cursor:  cursor{positions: []position{{member: 0}, {member: 1}, {member: 2}}}, now: time.Unix(1, 0),
 	}
 }

@@ -261,6 +261,9 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 	// A tombstone must not be reaped between the read of a value that it replaces and the read of the tombstone.
 	defer k.s.cfg.Grace.Hold().Release()
 	k.readKeys(ctx, k.readLocalReplicas(changes))
+	if moving := k.movingWithoutVersion(changes); len(moving) > 0 {
+		k.mergeUnreadOwners(ctx, moving)
+	}
 	questions := map[string][]question{} // by UUID
 	var members []string
 	for _, c := range changes {
@@ -313,6 +316,24 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 		}
 	}
 	return failed
+}
+
+// movingWithoutVersion returns the changes of moving keys that an expiry or the delivery of a hint has caused. Their reads
+// could miss a later write that only the unread owners have, and that a watcher has already seen.
+func (k *keyReader) movingWithoutVersion(changes []*change) (moving []*change) {
+	r := k.view.Ring
+	if r.Also() == nil || k.bucket.Consistent {
+		return nil
+	}
+
+	for _, c := range changes {
+		key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
+		lacksVersion := c.hasExpiry() || c.countLogged(0, anyEntry) > 0
+		if c.event != nil && lacksVersion && isMoving(r, r.Partition(key.Name()), k.bucket.NVal) {
+			moving = append(moving, c)
+		}
+	}
+	return moving
 }
 
 // mergeReplica adds a member's replica, which may be missing, to the event.

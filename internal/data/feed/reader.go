@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 const (
@@ -87,7 +88,7 @@ type pollResult struct {
 func newReader(s *Service, st *stream, scope props.Scope, prefix string, start *cursor) *reader {
 	return &reader{
 		s: s, stream: st, scope: scope, prefix: prefix, cursor: start.clone(), concurrency: largeReads,
-		backlog: backlog{queues: map[memberID]*queue{}, sent: newSentVersions()},
+		backlog: backlog{queues: map[memberID]*queue{}, sent: newSentVersions(), expired: newSentVersions()},
 		members: map[memberID]*member{}, polled: make(chan pollResult, 16),
 	}
 }
@@ -238,6 +239,7 @@ func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []
 			uuids[id] = m.uuid
 		}
 		failed = keys.readChanges(ctx, changes, uuids)
+		markExpiring(changes, r.s.cfg.Now())
 		r.noteOutcomes(changes)
 	}
 	if err := ctx.Err(); err != nil {
@@ -250,7 +252,7 @@ func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []
 		if joined.restartForgetting {
 			r.cursor.phase = phaseNone
 		}
-		events := r.backlog.settle(r.cursor, changes, time.Now())
+		events, parts := r.settleInParts(changes)
 		for id, err := range failed {
 			r.failMember(id, err)
 		}
@@ -259,9 +261,17 @@ func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []
 		if !r.backlog.hasFailedEntries() {
 			r.readErr = nil
 		}
-		return r.newGroup(events)
+		return r.newGroup(events, parts)
 	})
 	return nil
+}
+
+// markExpiring marks the changes whose events have a value that expires after now.
+func markExpiring(changes []*change, now time.Time) {
+	expiresLater := func(s vclock.Sibling) bool { return !s.Deleted && s.Expiry > now.UnixMilli() }
+	for _, c := range changes {
+		c.willExpire = c.event != nil && slices.ContainsFunc(c.event.Object.Siblings, expiresLater)
+	}
 }
 
 // noteOutcomes remembers why keys could not be read, and adapts the concurrency to the size of the objects.
@@ -277,10 +287,10 @@ func (r *reader) noteOutcomes(changes []*change) {
 	}
 }
 
-func (r *reader) newGroup(events []*Event) *group {
+func (r *reader) newGroup(events []*Event, parts []part) *group {
 	r.isChanged = false
 	r.s.stats.events.Add(uint64(len(events)))
-	g := &group{events: events, cursor: r.cursor.clone()}
+	g := &group{events: events, parts: parts, cursor: r.cursor.clone()}
 	var problems []string
 	for id, m := range r.members {
 		if m.err != nil {
@@ -366,6 +376,9 @@ func (r *reader) applyPoll(result pollResult) {
 	votedIn := q.admitVotes(&result)
 	for _, e := range resp.entries {
 		e.due = due
+		if e.isExpiry() {
+			e.due = due.Add(e.clockLead(r.s.cfg.Now()))
+		}
 		e.votedIn = votedIn
 		q.entries = append(q.entries, e)
 	}

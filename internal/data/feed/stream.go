@@ -25,6 +25,7 @@ const (
 // group is some events, and the cursor at which a client can continue after them. Only usedAt ever changes.
 type group struct {
 	events      []*Event
+	parts       []part // empty unless the group is too large for one update
 	cursor      *cursor
 	unreachable []memberID // the members whose logs cannot be read
 	waiting     string     // what holds up the feed, for the user; "" if nothing does
@@ -107,7 +108,7 @@ func (st *stream) publish(build func(joinRequests) *group) {
 		return
 	}
 	g := build(st.joined)
-	g.usedAt, g.bytes = time.Now(), groupOverheadBytes+48*len(g.cursor.positions)
+	g.usedAt, g.bytes = time.Now(), (1+len(g.parts))*(groupOverheadBytes+48*len(g.cursor.positions))
 	for _, e := range g.events {
 		e.size = e.bytes()
 		g.bytes += e.size

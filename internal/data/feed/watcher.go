@@ -17,12 +17,12 @@ const maxUpdateBytes = 256 << 10
 type Update struct {
 	// Events is valid until the next call of Next.
 	Events []*Event
-	// Cursor lets a client continue after these events. It is empty if more events must follow before the next cursor.
+	// Cursor lets a client continue after these events.
 	Cursor string
 	// CaughtUp is set once: when the client has got all changes that a majority of their owners had acknowledged before
 	// it started to watch.
 	CaughtUp bool
-	// Waiting says what holds up the feed, if anything does. It comes with a cursor.
+	// Waiting says what holds up the feed, if anything does.
 	Waiting string
 }
 
@@ -34,7 +34,7 @@ type Watcher struct {
 	binding cursorBinding
 
 	at     place // the next group; its stream is nil if the watcher has none
-	offset int   // the events of that group that the watcher has passed
+	offset int   // the parts of that group that the watcher has passed
 	// state has the cursor up to which the watcher has passed all events.
 	state *group
 
@@ -66,9 +66,6 @@ func (w *Watcher) Next(ctx context.Context) (Update, error) {
 		}
 		appended, err := w.take()
 		u := Update{Events: w.events}
-		if w.offset > 0 {
-			return u, nil
-		}
 		var obstacle string
 		if u.CaughtUp, obstacle = w.checkGoal(); obstacle != "" {
 			w.completeGoal(ctx)
@@ -112,11 +109,10 @@ func (w *Watcher) take() (appended <-chan struct{}, err error) {
 			return nil, nil
 		case w.at.index < st.end():
 			g := st.groups[w.at.index-st.first]
-			// An update that ends within a group has no cursor, so a group is split only if it is too large by itself.
 			if bytes > 0 && bytes+g.bytes > maxUpdateBytes {
 				return nil, nil
 			}
-			if bytes += w.takeEvents(g, maxUpdateBytes-bytes); w.offset > 0 {
+			if bytes += w.takePart(g); w.offset > 0 {
 				g.usedAt = time.Now()
 				return nil, nil
 			}
@@ -133,19 +129,20 @@ func (w *Watcher) take() (appended <-chan struct{}, err error) {
 	}
 }
 
-// takeEvents takes the next events of the watcher's current group until they exceed maxBytes, and returns their size. At
-// the end of the group it moves to the next one.
-func (w *Watcher) takeEvents(g *group, maxBytes int) (bytes int) {
-	for ; w.offset < len(g.events); w.offset++ {
-		if bytes >= maxBytes {
-			return bytes
-		}
-		if e := g.events[w.offset]; strings.HasPrefix(e.Key, w.prefix) {
+// takePart takes the next part of the watcher's current group, and returns the size of its events. At the end of the group
+// it moves to the next one.
+func (w *Watcher) takePart(g *group) (bytes int) {
+	events, after := g.part(w.offset)
+	for _, e := range events {
+		if strings.HasPrefix(e.Key, w.prefix) {
 			w.events, bytes = append(w.events, e), bytes+e.size
 		}
 	}
-	w.at.index, w.offset = w.at.index+1, 0
-	*w.state = group{cursor: g.cursor, unreachable: g.unreachable, waiting: g.waiting}
+	*w.state = group{cursor: after, unreachable: g.unreachable, waiting: g.waiting}
+
+	if w.offset++; w.offset > len(g.parts) {
+		w.at.index, w.offset = w.at.index+1, 0
+	}
 	return bytes
 }
 

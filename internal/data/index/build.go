@@ -128,7 +128,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definiti
 		}
 		more = true
 		s.stats.recordsIndexed.Add(uint64(step.records))
-		if step.next.Ready && d != headersIndex {
+		if step.next.Ready && d != headersIndex && !d.isExpiryIndex() {
 			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 		}
 		if err := s.cfg.Throttle(ctx, stepCost(step.records, int(step.bytes), len(step.entries))); err != nil {
@@ -205,15 +205,17 @@ func (b *buildStep) addRecord(name string, names *storage.Names) {
 }
 
 func (s *Service) metrics() []metric.Sample {
-	all, building := s.catalog.Load().all(), 0
+	c, building := s.catalog.Load(), 0
+	all := c.all()
+	declared := len(all) - 1 - c.expiryByScope.Len()
 	for _, d := range all {
 		if state, _ := s.cfg.Store.IndexState(d.id); !state.Ready {
 			building++
 		}
 	}
 	return []metric.Sample{
-		metric.Gauge("indexes_declared", "Secondary indexes that buckets and bucket types declare.", float64(len(all)-1)),
-		metric.Gauge("indexes_building", "Secondary indexes that this node has yet to build, including that of the index headers.", float64(building)),
+		metric.Gauge("indexes_declared", "Secondary indexes that buckets and bucket types declare.", float64(declared)),
+		metric.Gauge("indexes_building", "Secondary indexes that this node has yet to build, including those of the index headers and of expiry times.", float64(building)),
 		metric.Counter("index_build_records_total", "Existing records that this node has read in order to build indexes.", float64(s.stats.recordsIndexed.Load())),
 		metric.Counter("index_queries_total", "Index queries that this node has coordinated.", float64(s.stats.queries.Load())),
 		metric.Counter("index_queries_failed_total", "Index queries that failed because they could not be complete.", float64(s.stats.failed.Load())),

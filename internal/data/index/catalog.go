@@ -116,12 +116,13 @@ func (b *bucketIndexes) ownIndexes() []*definition {
 // catalog holds the indexes that one version of the bucket properties declares. It is immutable, and implements
 // storage.Indexer.
 type catalog struct {
-	byScope *props.ScopeMap[*bucketIndexes]
-	drops   int // the number of indexes that were dropped on the way from emptyCatalog
+	byScope       *props.ScopeMap[*bucketIndexes]
+	expiryByScope *props.ScopeMap[*definition] // see expiry.go
+	drops         int                          // the number of indexes that were dropped on the way from emptyCatalog
 }
 
 // emptyCatalog has only the index of header terms.
-var emptyCatalog = &catalog{byScope: new(props.ScopeMap[*bucketIndexes])}
+var emptyCatalog = &catalog{byScope: new(props.ScopeMap[*bucketIndexes]), expiryByScope: new(props.ScopeMap[*definition])}
 
 // declaredText returns the property "indexes" that a bucket or type sets or inherits. set may be nil.
 func declaredText(set *props.Set, scope props.Scope) string {
@@ -132,7 +133,7 @@ func declaredText(set *props.Set, scope props.Scope) string {
 }
 
 // updated returns the catalog of the properties after, given that c is the catalog of before, which
-// is nil for emptyCatalog. It returns c if no declaration differs. It leaves out invalid
+// is nil for emptyCatalog. It returns c if no index differs. It leaves out invalid
 // declarations and reports them in the error, although package props lets none through.
 func (c *catalog) updated(before, after *props.Set) (*catalog, error) {
 	differs := func(scope props.Scope) bool { return declaredText(before, scope) != declaredText(after, scope) }
@@ -140,11 +141,17 @@ func (c *catalog) updated(before, after *props.Set) (*catalog, error) {
 	next := c
 	var errs []error
 	for _, scope := range after.ChangedSince(before) {
-		if !differs(scope) && !differs(props.Scope{Type: scope.Type}) {
-			continue
-		}
-		if next == c {
+		hasOtherDeclarations := differs(scope) || differs(props.Scope{Type: scope.Type})
+		hasToggledLog := hasOwnLog(before, scope) != hasOwnLog(after, scope)
+		if next == c && (hasOtherDeclarations || hasToggledLog) {
 			next = c.clone()
+		}
+
+		if hasToggledLog {
+			next.setExpiryIndex(scope, hasOwnLog(after, scope))
+		}
+		if !hasOtherDeclarations {
+			continue
 		}
 		if err := next.declare(scope, declaredText(after, scope)); err != nil {
 			errs = append(errs, fmt.Errorf("bucket %q of type %q: %w", scope.Bucket, scope.Type, err))
@@ -153,7 +160,9 @@ func (c *catalog) updated(before, after *props.Set) (*catalog, error) {
 	return next, errors.Join(errs...)
 }
 
-func (c *catalog) clone() *catalog { return &catalog{byScope: c.byScope.Clone(), drops: c.drops} }
+func (c *catalog) clone() *catalog {
+	return &catalog{byScope: c.byScope.Clone(), expiryByScope: c.expiryByScope.Clone(), drops: c.drops}
+}
 
 // declare replaces the indexes of a bucket or type in a catalog that is not in use yet. A type must
 // be declared before its buckets.
@@ -182,6 +191,11 @@ func (c *catalog) since(old *catalog) []*definition {
 	list := []*definition{headersIndex}
 	for _, indexes := range c.byScope.ChangedSince(old.byScope) {
 		list = append(list, indexes.ownIndexes()...)
+	}
+	for _, d := range c.expiryByScope.ChangedSince(old.expiryByScope) {
+		if d != nil {
+			list = append(list, d)
+		}
 	}
 	return list
 }
@@ -241,9 +255,14 @@ func (c *catalog) ReadsValues(name string) bool {
 	return err == nil && c.indexesOf(key.Type, key.Bucket) != nil
 }
 
-// Entries implements storage.Indexer. Every sibling that is not a tombstone has entries, even if it has expired or loses
+// Entries implements storage.Indexer.
+func (c *catalog) Entries(name string, o vclock.Object) []storage.IndexEntry {
+	return append(c.termEntries(name, o), c.expiryEntries(name, o)...)
+}
+
+// termEntries returns the entries for queries. Every sibling that is not a tombstone has some, even if it has expired or loses
 // under last-write-wins, because the time, the bucket's properties and the other replicas decide what a read shows.
-func (c *catalog) Entries(name string, o vclock.Object) (entries []storage.IndexEntry) {
+func (c *catalog) termEntries(name string, o vclock.Object) (entries []storage.IndexEntry) {
 	if c.byScope.Len() == 0 && !slices.ContainsFunc(o.Siblings, hasHeaderTerms) {
 		return nil
 	}

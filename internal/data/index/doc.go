@@ -32,6 +32,7 @@
 //
 //	terms/        declarations, the extraction of terms from JSON, and their order
 //	catalog.go    the indexes that the bucket properties declare, and the entries of a record
+//	expiry.go     the indexes of expiry times, which serve the change feed
 //	match.go      which terms of an object a query matches
 //	checked.go    the cache of those terms
 //	build.go      the worker that indexes existing records

@@ -1,0 +1,62 @@
+package feed
+
+import (
+	"slices"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+)
+
+// A reader does without some logs, because other owners have logged the same writes. This file has the rules for the changes
+// of owners after which that would no longer be true.
+
+// keepsTooFewOwners reports whether a membership change keeps so few owners of a partition that a reader may do without all
+// their logs, and that a quorum read may miss all their replicas. The new owners must then log their copies, because the
+// owners that leave may never get a write that only the remaining ones have. The ring must be in the copying stage.
+func keepsTooFewOwners(r *ring.Ring, partition uint16, nVal int) bool {
+	owners := r.ReadOwners(partition, nVal)
+	staying := 0
+	for _, m := range owners {
+		if r.Also().Owns(m, partition, nVal) && !r.Members()[m].Dead {
+			staying++
+		}
+	}
+
+	tolerated := toleratedLosses(len(owners))
+	needsAllOwners := tolerated == 0
+	return !needsAllOwners && staying <= tolerated
+}
+
+// isMoving reports whether a membership change in progress gives a partition other owners.
+func isMoving(r *ring.Ring, partition uint16, nVal int) bool {
+	other := r.Also()
+	return other != nil && !slices.Equal(r.ReadOwners(partition, nVal), other.Owners(partition, nVal))
+}
+
+// raiseHidesWrites reports whether a reader that knows only the n_val after a change might do without all the logs that
+// have a write from before the change. Every raise from below three counts, because further raises may follow.
+func raiseHidesWrites(before, after int) bool {
+	return after > before && (toleratedLosses(before) == 0 || before <= toleratedLosses(after))
+}
+
+// endLogsAfterRaises starts new logs for the buckets whose n_val has been raised too far since the properties before. That
+// ends their cursors. A cursor cannot tell that n_val was lowered and raised again while its client was disconnected.
+func (s *Service) endLogsAfterRaises(before, after *props.Set) error {
+	if before == after {
+		return nil
+	}
+
+	for _, scope := range after.ChangedSince(before) {
+		nValOf := func(set *props.Set) int { return set.Bucket(scope.Type, scope.Bucket).NVal }
+		_, formerRetention := before.ChangeFeed(scope.Type, scope.Bucket)
+		if formerRetention == 0 || !raiseHidesWrites(nValOf(before), nValOf(after)) {
+			continue
+		}
+
+		logScope, _ := after.ChangeFeed(scope.Type, scope.Bucket)
+		if err := s.cfg.Store.ReplaceChangeLog(logScope.NamePrefix()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
