@@ -143,16 +143,6 @@ func (s *mirrors) stop() FeedStats {
 	return s.stats
 }
 
-// startAllAgain makes all mirrors copy their buckets again, as an operator must after rolling back a
-// whole cluster.
-func (s *mirrors) startAllAgain() {
-	s.stop()
-	for _, m := range s.all {
-		m.startAgain()
-	}
-	s.start()
-}
-
 // pause sleeps for d, or only briefly while the mirrors are being compared. It returns false if ctx is done.
 func (s *mirrors) pause(ctx context.Context, d time.Duration) bool {
 	s.mu.Lock()

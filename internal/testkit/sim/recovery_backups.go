@@ -261,7 +261,6 @@ func (r *recovery) rollBackAndRestore() {
 		r.restoreSnapshot(s)
 		r.c.startNode(s.machine)
 	}
-	r.mirrors.startAllAgain()
 	if _, ok := r.waitForConvergence(); !ok {
 		return
 	}

@@ -87,7 +87,7 @@ func checkCache(env *nodetest.Env, begin beginChange) {
 
 // An old hint of a former owner is delivered while only the next owner has a later write. Reads
 // still return the old value, which must not become the key's last event.
-func TestOldHintCausesNoEventWhileItsKeyMoves(t *testing.T) {
+func TestOldHintDoesNotHideALaterWriteWhileItsKeyMoves(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4, func(c *node.Config) { c.Partitions = 64 })

@@ -174,3 +174,20 @@ func TestAValueThatExpiresDuringAnOutageHasOneEvent(t *testing.T) {
 		}
 	})
 }
+
+// The store moves about a thousand expiries in one step.
+func TestManyValuesExpireInOneSecond(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		a := env.StartCluster(1)[0]
+		a.SetProps(http.StatusNoContent, "b", `{"changes":"1h"}`)
+		expiry, keys := inSeconds(60), nodetest.NumberedKeys("k", 2100)
+		for _, key := range keys {
+			a.PutExpiring(http.StatusNoContent, key, "1", expiry)
+		}
+
+		c := newFeedClient(a, "all")
+		defer c.close()
+		c.wantExpiryAt(expiry, keys...)
+	})
+}
