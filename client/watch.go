@@ -70,8 +70,7 @@ type Event struct {
 	// Deleted means that the key has no value, because it was deleted or has expired.
 	Deleted bool
 	// Object has the key's context and its values. A deleted key has no values, and has no context
-	// once its tombstone has been reaped. Without [WatchOptions.Values], each Body is nil. An expiry causes no
-	// event at that moment, so a copy must observe [Value.Expires] and [Object.RefreshAt].
+	// once its tombstone has been reaped. Without [WatchOptions.Values], each Body is nil.
 	Object *Object
 	// Typed is set in addition to Object if the key has a value of a data type, and values were requested.
 	Typed *TypedValue

@@ -32,8 +32,6 @@ type mirror struct {
 	Cursor string // empty if the copy must start with all keys
 	// Keys maps each key to its value or siblings. The keys are percent-encoded, because JSON cannot hold all bytes.
 	Keys map[string][]client.Value
-	// RefreshAt says when keys must be read again, because their values can change without an event.
-	RefreshAt map[string]time.Time
 }
 
 func main() {
@@ -75,7 +73,6 @@ func (m *mirror) follow(ctx context.Context, c *client.Client, bucket client.Buc
 	if m.Cursor == "" {
 		fmt.Fprintln(out, "loading all keys")
 		m.Keys = map[string][]client.Value{} // A key that was deleted in the meantime will have no event.
-		clear(m.RefreshAt)
 	} else {
 		fmt.Fprintln(out, "continuing from the saved cursor")
 	}
@@ -92,13 +89,6 @@ func (m *mirror) follow(ctx context.Context, c *client.Client, bucket client.Buc
 			hasChanged = true
 			continue
 		}
-		hasRefreshed, err := m.refresh(ctx, c, bucket)
-		if err != nil && once {
-			return err
-		} else if err != nil {
-			fmt.Fprintln(out, "the copy is out of date until a key can be read again:", err)
-		}
-		hasChanged = hasChanged || hasRefreshed
 		if m.Cursor = event.Cursor; event.CaughtUp || time.Since(savedAt) >= saveInterval {
 			if err := m.save(path); err != nil {
 				return err
@@ -120,34 +110,9 @@ func (m *mirror) set(key string, o *client.Object) {
 	if m.Keys[key] = o.Values; len(o.Values) == 0 {
 		delete(m.Keys, key)
 	}
-	if m.RefreshAt[key] = o.RefreshAt; o.RefreshAt.IsZero() {
-		delete(m.RefreshAt, key)
-	}
 }
 
-// refresh reads the keys that are due, from a majority of their owners as the feed does.
-func (m *mirror) refresh(ctx context.Context, c *client.Client, bucket client.Bucket) (hasRefreshed bool, err error) {
-	for key, due := range m.RefreshAt {
-		if time.Now().Before(due) {
-			continue
-		}
-		name, err := url.PathUnescape(key)
-		if err != nil {
-			return hasRefreshed, err
-		}
-		o, err := c.Get(ctx, bucket.Key(name), client.GetOptions{Quorum: client.Quorum{R: "quorum", PR: "quorum"}})
-		if errors.Is(err, client.ErrNotFound) {
-			o = &client.Object{}
-		} else if err != nil {
-			return hasRefreshed, err
-		}
-		m.set(key, o)
-		hasRefreshed = true
-	}
-	return hasRefreshed, nil
-}
-
-// describe lists the values. It omits expired values, because their events come only when they are reaped.
+// describe lists the values. It omits expired values, whose events may still be on their way.
 func (m *mirror) describe(now time.Time) string {
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(m.Keys)) {
@@ -162,7 +127,7 @@ func (m *mirror) describe(now time.Time) string {
 
 // load reads the copy. A missing file is an empty copy.
 func load(path string) (*mirror, error) {
-	m := &mirror{RefreshAt: map[string]time.Time{}}
+	m := &mirror{}
 	text, err := os.ReadFile(path)
 	if err == nil {
 		if err = json.Unmarshal(text, m); err == nil && m.Keys == nil {

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 )
 
@@ -32,36 +31,5 @@ func TestMirrorResumesAndStartsAgain(t *testing.T) {
 		if err := run(t.Context(), []string{node.URL}, "b", path, true, &out); err != nil || !strings.HasSuffix(out.String(), want+"\n") {
 			t.Fatalf("got %q and the error %v, want the copy %s", &out, err, want)
 		}
-	}
-}
-
-func TestMirrorReadsAKeyAgainWhenASiblingExpires(t *testing.T) {
-	const past = "2001-01-01T00:00:00Z"
-	var reads atomic.Int32
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := `{"cursor":"c","caught_up":true}`
-		switch {
-		case r.FormValue("since") == "all":
-			body = `{"key":"k","status":200,"value":"sale","refresh_at":"` + past + `"}` + body
-		case r.URL.Path != "/v1/buckets/b/keys/k":
-		case reads.Add(1) == 1: // This node's clock is behind.
-			w.Header().Set("X-Cartwheel-Refresh-At", past)
-			body = "sale"
-		default:
-			body = "list"
-		}
-		w.Header().Set("X-Riak-Vclock", "context")
-		_, _ = io.WriteString(w, body)
-	}))
-	defer node.Close()
-	path := filepath.Join(t.TempDir(), "copy.json")
-	for _, want := range []string{`[k="sale"]`, `[k="list"]`, `[k="list"]`} {
-		var out strings.Builder
-		if err := run(t.Context(), []string{node.URL}, "b", path, true, &out); err != nil || !strings.HasSuffix(out.String(), want+"\n") {
-			t.Fatalf("got %q and the error %v, want the copy %s", &out, err, want)
-		}
-	}
-	if reads.Load() != 2 {
-		t.Errorf("the key was read %d times, want 2", reads.Load())
 	}
 }

@@ -20,6 +20,11 @@
 // A member also logs a key when it has delivered a hint whose owner has lost that key. The entry has
 // the version 0, so that the key gets another event once reads use the new owners.
 //
+// # Expiry
+//
+// A member logs a key when a value of its replica expires. Such an entry has no version, and is due when the reader's clock has
+// reached the entry's time. Once an event has shown that a key has nothing left to expire, the other owners' entries are skipped.
+//
 // # Existing keys
 //
 // With since=all, a reader takes its positions, lists and reads the existing keys, and then follows
@@ -37,6 +42,9 @@
 // another log by then. The minority is that of the fewest owners that a key has had since the cursor, because new owners
 // do not log their copies. A watcher has caught up only if the lost and the unread logs together are such a minority.
 // In a bucket with local writes (local_quorum), the minority is that of the owners in the smallest zone.
+//
+// If a change keeps no more than such a minority of a key's owners, the new owners do log their copies. A member that is
+// rolled back logs the writes again that repair brings back, whether or not it has noticed the rollback.
 //
 // # Local feeds
 //
@@ -61,12 +69,15 @@
 //
 //	cursor.go, losses.go   positions, and the rules for lost logs (pure)
 //	zones.go               the rules for local feeds (pure)
+//	owners.go              the rules for changes of owners and of n_val
+//	rollback.go            cursors from a ring that the cluster has lost
+//	expiry.go              how a member logs expiries
 //	backlog.go             the entries that a reader has fetched, and steps 1, 3 and 4 (pure)
 //	events.go              step 2
 //	votes.go               which entries count as votes (pure)
 //	reader.go              the goroutine that fetches entries and produces groups of events
 //	existing.go            the list and the reads of since=all
-//	stream.go              the buffer, and how streams merge
+//	stream.go, parts.go    the buffer, how streams merge, and the parts of large groups
 //	watcher.go, goal.go    one client, and when it has caught up
 //	service.go             the API
 //	logs.go                which logs the store writes, and their trimming

@@ -65,8 +65,8 @@ func (p *pairs) watch(ctx context.Context, f *feedCopy, d time.Duration, untilCa
 	return nil
 }
 
-// catchUp brings a copy up to date, and returns its elements that have not expired. As the manual requires,
-// it reads a key again if the expiry of a sibling may have changed the resolved value.
+// catchUp brings a copy up to date, and returns its elements that have not expired. The event of an expiry
+// takes a moment, so it reads a key again if the expiry of a sibling may have changed the resolved value.
 func (p *pairs) catchUp(f *feedCopy) (map[string][]int, error) {
 	if err := p.watch(p.t.Context(), f, 15*time.Second, true); err != nil {
 		return nil, err
