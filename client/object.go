@@ -123,7 +123,7 @@ type Object struct {
 	// with every write of the key, also across deletions, but not in steps of one.
 	Version uint64
 	// RefreshAt is when a copy of the object must be read again, or zero. At that time a sibling expires, which
-	// can change the value that the bucket's property "resolve" produces. The change feed has no event for that.
+	// can change the value that the bucket's property "resolve" produces.
 	RefreshAt time.Time
 	// Receipt reports how many replicas took part in the request.
 	Receipt Receipt

@@ -33,10 +33,11 @@ func isMoving(r *ring.Ring, partition uint16, nVal int) bool {
 	return other != nil && !slices.Equal(r.ReadOwners(partition, nVal), other.Owners(partition, nVal))
 }
 
-// raiseHidesWrites reports whether a reader that knows only the n_val after a change might do without all the logs that
-// have a write from before the change. Every raise from below three counts, because further raises may follow.
+// raiseHidesWrites reports whether a reader that knows only a later n_val might do without all the logs that have a write
+// from before a change of n_val. The rule also holds for a series of raises, of which either the first or the last counts.
 func raiseHidesWrites(before, after int) bool {
-	return after > before && (toleratedLosses(before) == 0 || before <= toleratedLosses(after))
+	const usualOwners = 3
+	return after > before && (before < usualOwners || toleratedLosses(after) >= usualOwners)
 }
 
 // endLogsAfterRaises starts new logs for the buckets whose n_val has been raised too far since the properties before. That

@@ -37,7 +37,7 @@ func TestKeepsTooFewOwners(t *testing.T) {
 func TestRaiseHidesWrites(t *testing.T) {
 	for change, want := range map[[2]int]bool{
 		{1, 1}: false, {3, 1}: false, {2, 1}: false, {3, 5}: false, {3, 6}: false,
-		{1, 2}: true, {1, 3}: true, {2, 3}: true, {3, 7}: true,
+		{1, 2}: true, {1, 3}: true, {2, 3}: true, {3, 7}: true, {6, 7}: true,
 	} {
 		if got := raiseHidesWrites(change[0], change[1]); got != want {
 			t.Errorf("from %d to %d: got %t, want %t", change[0], change[1], got, want)
