@@ -21,7 +21,7 @@ func TestSimulationFindsPlantedFeedBugs(t *testing.T) {
 		findWithTests(t, "^TestFeedScenario", nil, []simulatedBug{
 			// A reader skips the entries of a version that it has sent, although no majority had that version.
 			{"anydigest", `the cache stays stale`, []e2e.Edit{
-				{File: "internal/data/feed/backlog.go", Old: "b.sent.record(ch.key, ch.version, ch.isAgreed)", New: "b.sent.record(ch.key, ch.version, true)"},
+				{File: "internal/data/feed/backlog.go", Old: "b.sent.record(c.key, c.version, c.isAgreed)", New: "b.sent.record(c.key, c.version, true)"},
 			}},
 		})
 	})
