@@ -27,8 +27,6 @@ type Put struct {
 	InBase bool
 	// Sender may be nil. If it has left when the put is about to get its dot, the put fails with [sender.ErrLeft].
 	Sender sender.Sender
-	// OnCaveats, if not nil, is called before Minted if the put has caveats. It must not block.
-	OnCaveats func(crdt.Caveats)
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
 	// before the object is durable. The coordinator sends the object to the other replicas at that
 	// point, so that all replicas write concurrently. It must not count the local write as stored
@@ -121,7 +119,6 @@ type op struct {
 	logsHint  bool           // for opDrop
 	claim     claim
 
-	onCaveats    func(crdt.Caveats)
 	minted       func(vclock.Object)
 	donePut      func(vclock.Object, error)
 	doneMerge    func(error)

@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -20,27 +21,30 @@ type Replica struct {
 	// IsKnownElsewhere says that another replica's History knows the request, and that the record includes that
 	// replica's object.
 	IsKnownElsewhere bool
-
-	// OnCaveats, if not nil, is called if the update has been applied and has caveats.
-	OnCaveats func(Caveats)
 }
 
 // ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
 // applies the update. Apart from [Update.RequiresRead], there are four reasons:
 //
-//   - The context is ahead of the replica. The removal would be deferred, and a deleted key would remain in lists.
-//   - A sibling has expired. Another replica may have extended the life of the value, which the update would reset.
+//   - The context is ahead of the replica, which cannot remove operations that it lacks.
+//   - A drop may have freed the value, while another replica has extended its life.
 //   - The update merges a sketch of low precision. Another replica may have a sketch that the merge would degrade.
 //   - The update keeps an expiry time. The replica may have missed a delete, and the new value would then expire with the old one.
-func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
+func (u *Update) ShouldReadFirst(o vclock.Object) bool {
 	_, isCoarse := u.CoarseMerge()
-	isContextAhead := len(u.removals) > 0 && !o.Clock.Descends(u.Context)
 	keepsExpiry := u.Expiry == 0 && !u.IsDelete() && slices.ContainsFunc(o.Siblings, willExpire)
-	return isCoarse || u.RequiresRead() || isContextAhead || hasExpiredSibling(o, now) || keepsExpiry
+	isFreed := slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return isFreedState(&s) })
+	return isCoarse || u.RequiresRead() || u.isContextAhead(o) || isFreed || keepsExpiry
 }
 
-// Apply returns the record after the update, which has a single sibling. If the request has been applied before, Apply
-// returns the unchanged record and false. After the caller has stored the result, it must call [KeyHistory.Observe].
+// isContextAhead reports whether the update removes operations that the object lacks.
+func (u *Update) isContextAhead(o vclock.Object) bool {
+	return u.HasContext && len(u.removals) > 0 && !o.Clock.Descends(u.Context.Unmarked())
+}
+
+// Apply returns the record after the update, which has one sibling besides the dormant ones. If the request has been applied
+// before, Apply returns the unchanged record and false. After the caller has stored the result, it must call
+// [KeyHistory.Observe].
 func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, applied bool, err error) {
 	before := record.Object
 	// An overloaded cluster gets many retries. Those that the history knows must not cost a join.
@@ -60,39 +64,74 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	if r.IsKnownElsewhere || u.isRetryOfExpired(before, r.Now) {
 		return record, false, nil
 	}
-	after = record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)
-	s, sibling := v.state, &after.Object.Siblings[0]
-	if s.clock.Covers(sibling.Dot) {
-		return record, false, wrongTypeError(u.typ, "a state that names operations which have not happened")
+
+	deleted, dormant := findDormant(u, before, r.Now).splitDeleted(u)
+	if err := u.Survey.check(len(dormant) > 0, u.isContextAhead(before), r.Now); err != nil {
+		return record, false, err
 	}
+
+	existed := v.Exists()
+	if startsLife := !existed && !u.IsDelete(); startsLife {
+		if err := dormant.checkRoom(r.MaxBytes); err != nil {
+			return record, false, err
+		}
+		v.state.since, v.storedExpiry = r.Time, 0
+	}
+
+	expiry := cmp.Or(u.Expiry, v.storedExpiry)
+	if u.IsDelete() {
+		expiry = v.storedExpiry // Concurrent operations can survive a delete.
+	}
+
+	after, err = deleted.joinInto(v.state).store(record, u, r, dormant, expiry)
+	if err != nil {
+		return record, false, err
+	}
+	return after, true, nil
+}
+
+// store applies the update to s, the join of the record's value, and returns the record with the result.
+func (s *state) store(record vclock.Record, u *Update, r Replica, dormant dormantStates, expiry int64) (vclock.Record, error) {
 	var copies map[vclock.Dot]bool
 	if u.HasContext && len(u.removals) > 0 { // This comes first, because the ledger lacks the dots that the clock gains below.
 		copies = s.removableCopies(u.Context, s.ledger)
 	}
-	// The object's clock also covers the siblings that have expired or were replaced by plain writes. Their entries count
-	// as removed from now on.
-	s.clock = s.clock.Join(before.Clock.Unmarked())
-	sizeBefore, existed := s.contentBytes(), v.Exists()
-	if err := s.apply(u, copies, sibling.Dot, r.Time); err != nil {
-		return record, false, err
-	}
-	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
-	if err != nil {
-		return record, false, err
-	}
-	storeState(sibling, u.typ, encoded, len(s.entries) == 0)
-	switch {
-	case sibling.Deleted:
-	case u.IsDelete(), u.Expiry == 0 && existed: // Concurrent operations can survive a delete.
-		sibling.Expiry = v.storedExpiry
-	default:
-		sibling.Expiry = u.Expiry
+
+	// The object's clock also covers the siblings that have expired for good or were replaced by plain writes. Their entries
+	// count as removed from now on.
+	seen := record.Object.Clock.Unmarked()
+	s.clock = s.clock.Join(dormant.clockWithout(seen, s))
+
+	// A clock has no gaps, so the actor's next dot would cover its dormant operations.
+	if s.clock.Get(record.Actor) < seen.Get(record.Actor) {
+		record.Actor = vclock.Actor{}
 	}
 
-	if v.omitsExpired && !u.IsDelete() && r.OnCaveats != nil {
-		r.OnCaveats(Restarted)
+	after := record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)
+	sibling := &after.Object.Siblings[0]
+	if s.clock.Covers(sibling.Dot) {
+		return record, wrongTypeError(u.typ, "a state that names operations which have not happened")
 	}
-	return after, true, nil
+
+	sizeBefore := s.contentBytes()
+	if err := dormant.deferRemovals(u, s, r.Time.Wall().UnixMilli()); err != nil {
+		return record, err
+	}
+	if err := s.apply(u, copies, sibling.Dot, r.Time); err != nil {
+		return record, err
+	}
+
+	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
+	if err != nil {
+		return record, err
+	}
+	storeState(sibling, u.typ, encoded, len(s.entries) == 0)
+	if !sibling.Deleted {
+		sibling.Expiry = expiry
+	}
+
+	after.Object.Siblings = dormant.addTo(after.Object.Siblings)
+	return after, nil
 }
 
 // encodeWithinLimit encodes the state after an operation, unless its content has grown from sizeBefore and the state
@@ -145,7 +184,7 @@ func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool
 // apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
 func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) error {
 	now := t.Wall().UnixMilli()
-	if err := s.applyRemovals(u, copies, now); err != nil {
+	if err := s.applyRemovals(u, copies); err != nil {
 		return err
 	}
 	increments, err := s.applyWrites(u, dot, t)

@@ -3,7 +3,6 @@ package crdt
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -58,7 +57,9 @@ func TestConcurrentRemovalKeepsOnlyTheUnseenUpdate(t *testing.T) {
 func TestDeleteLeavesATombstoneWithItsState(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"a"}`)
-	b.apply(deleteKey, withContext(a.clock()), withExpiry(time.Hour))
+	b.merge(a)
+	a.apply(`{}`)
+	b.apply(deleteKey, withContext(b.clock()), withExpiry(time.Hour))
 	if s := b.record.Object.Siblings[0]; !s.Deleted || s.Value != nil || s.Expiry != 0 || s.RequestID != (vclock.RequestID{}) {
 		t.Errorf("the sibling is %+v", s)
 	}
@@ -67,8 +68,7 @@ func TestDeleteLeavesATombstoneWithItsState(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.mergeObject(stored)
-	a.wantValue(missing)
-	// The sibling of the add keeps the key in lists until another delete.
+	a.wantValue(`[]`)
 	if a.apply(deleteKey); a.record.Object.Lives(a.now, false) {
 		t.Error("the second delete has left a live sibling")
 	}
@@ -81,7 +81,6 @@ func TestShouldReadFirst(t *testing.T) {
 	ttl := withExpiry(2 * time.Hour)
 	for name, c := range map[string]struct {
 		u              *Update
-		after          time.Duration
 		want, required bool
 	}{
 		"an add":                       {u: newUpdate(t, Set, `{"add":"x"}`, ttl)},
@@ -91,10 +90,9 @@ func TestShouldReadFirst(t *testing.T) {
 		"a remove without a context":   {u: newUpdate(t, Set, `{"remove":"x"}`, ttl), want: true, required: true},
 		"a delete without a context":   {u: newUpdate(t, Set, deleteKey), want: true, required: true},
 		"a delete with a context":      {u: newUpdate(t, Set, deleteKey, withContext(a.clock()))},
-		"an expired sibling":           {u: newUpdate(t, Set, `{"add":"x"}`, ttl), after: time.Hour, want: true},
 		"an add that keeps the expiry": {u: newUpdate(t, Set, `{"add":"x"}`), want: true},
 	} {
-		if got := c.u.ShouldReadFirst(a.record.Object, startTime.Add(c.after)); got != c.want || c.u.RequiresRead() != c.required {
+		if got := c.u.ShouldReadFirst(a.record.Object); got != c.want || c.u.RequiresRead() != c.required {
 			t.Errorf("%s: ShouldReadFirst is %t, and RequiresRead is %t", name, got, c.u.RequiresRead())
 		}
 	}
@@ -115,62 +113,42 @@ func TestSizeLimit(t *testing.T) {
 	a.wantValue(missing)
 }
 
-// clockOfStrangers returns a context with n actors that no replica has.
-func clockOfStrangers(n int) (c vclock.Clock) {
-	for i := range n {
-		c = append(c, vclock.Dot{Actor: vclock.Actor{Run: 1000, Epoch: uint64(i + 1)}, Counter: 1})
-	}
-	return c
-}
-
-// A deferred removal stores its path once for each actor that the replica lacks.
-func TestDeferredRemovalsCountTowardsTheSizeLimit(t *testing.T) {
-	r := newReplica(t, Set, 1)
-	r.maxBytes = 3000
-	r.apply(`{"add":"a"}`)
-	remove := func(letter string) string { return `{"remove":"` + strings.Repeat(letter, 2000) + `"}` }
-	r.wantRejected(ErrTooLarge, "exceeds the limit of 3000", remove("x"), withContext(clockOfStrangers(500)))
-	r.apply(remove("x"), withContext(clockOfStrangers(1)))
-	r.wantRejected(ErrTooLarge, "exceeds the limit of 3000", remove("y"), withContext(clockOfStrangers(1)))
-	// A delete has no path to store, and succeeds at any size.
-	r.maxBytes = 100
-	r.apply(deleteKey, withContext(r.clock().Join(clockOfStrangers(50))))
-	r.wantValue(missing)
-}
-
-func TestDeferredRemovalWaitsForItsOperations(t *testing.T) {
+func TestRemovalOfOperationsThatTheReplicaLacksIsRefused(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"x"}`)
-	early := a.record.Object
-	a.apply(`{"add_all":["x","y"]}`)
-	b.apply(`{"remove":"x"}`, withContext(a.clock()))
-	if b.clock().Descends(early.Clock) {
-		t.Fatal("the context has become a part of the clock")
+	b.apply(`{"add":"y"}`)
+	ahead := withContext(a.clock().Join(b.clock()))
+
+	for _, b.reach = range []Reach{SomeOperations, AllAcknowledged} {
+		b.wantRejected(ErrBehind, "read the key again", `{"remove":"x"}`, ahead)
+		b.wantRejected(ErrBehind, "read the key again", deleteKey, ahead)
 	}
-	b.mergeObject(early)
-	b.apply(`{}`)
-	b.wantValue(`[]`)
+	b.apply(`{"add":"z"}`, ahead)
+
+	// If no member has the operations, they have been reaped.
+	b.reach = AllOperations
+	b.apply(`{"remove":"y"}`, ahead)
+	b.wantValue(`["z"]`)
+	if s := b.state(); len(s.deferred) > 0 || !s.clock.Equal(b.clock()) {
+		t.Errorf("the context has left a trace: %+v", s)
+	}
+}
+
+func TestRemovalThatAnEarlierReleaseHasDeferredWaitsForItsOperations(t *testing.T) {
+	a, b, _ := newReplicas(t, Set)
+	a.apply(`{"add_all":["x","y"]}`)
+	x := newUpdate(t, Set, `{"remove":"x"}`).removals[0].path
+	stored := state{typ: Set, deferred: []deferredRemoval{{x, a.clock()[0], startTime.UnixMilli()}}}
+	b.put(stored.asTombstone(0))
+
+	b.at(365 * 24 * time.Hour).apply(`{}`)
 	b.merge(a)
 	b.wantValue(`["y"]`)
+
 	if b.apply(`{"add":"x"}`); len(b.state().deferred) != 0 {
 		t.Errorf("the removal is still deferred: %v", b.state().deferred)
 	}
 	b.wantValue(`["x","y"]`)
-}
-
-func TestDeferredRemovalsAreBounded(t *testing.T) {
-	r, ahead := newReplica(t, Set, 1), withContext(clockOfStrangers(maxDeferred))
-	r.wantRejected(ErrBehind, "more than 1000 removals", `{"remove_all":["x","y"]}`, ahead)
-	r.apply(`{"remove":"x"}`, ahead)
-	r.apply(`{"remove":"x"}`, ahead) // The same removal takes no more room.
-	r.apply(`{"add":"z"}`, ahead)
-	r.apply(`{"remove":"z"}`, withContext(r.clock()))
-	r.now = r.now.Add(deferredAge)
-	r.wantRejected(ErrBehind, "read the key again", `{"remove":"y"}`, withContext(clockOfStrangers(1)))
-	r.now = r.now.Add(time.Millisecond)
-	if r.apply(`{"remove":"y"}`, withContext(clockOfStrangers(1))); len(r.state().deferred) != 1 {
-		t.Errorf("%d removals are deferred, want 1", len(r.state().deferred))
-	}
 }
 
 func TestForeignSiblings(t *testing.T) {

@@ -26,13 +26,16 @@ import (
 // An actor that is not in the clock, but that a cancellation or deferred removal names, has the counter 0. The age of a
 // ledger entry is the time between it and the previous entry, or the time itself for the first entry. behind is the
 // distance between the operation's counter and the clock.
+//
+// The start of the value's life is the counter of a first deferred removal, which has the zero actor, the empty path and the
+// time 0. To the PreviousRelease, that is a removal without effect, which its next update discards because of its age.
 const (
 	formatState         = 1
 	headerBytes         = 2
 	flagIdempotencyKeys = 1 // the ledger has an operation with an idempotency key
 )
 
-// sections selects the parts of a state to decode. The clock and the cancellations are always decoded.
+// sections selects the parts of a state to decode. The clock, the cancellations and the start of the life are always decoded.
 type sections uint8
 
 const (
@@ -67,14 +70,19 @@ func (t actorTable) appendDot(b []byte, d vclock.Dot) []byte {
 }
 
 func (s *state) encode() []byte {
+	deferred := s.deferred
+	if s.since != 0 && len(s.entries) > 0 {
+		deferred = append([]deferredRemoval{{through: vclock.Dot{Counter: min(uint64(s.since), maxCounter)}}}, deferred...)
+	}
+
 	actors := actorTable(s.clock)
 	for i := range s.cancelled {
 		actors = actors.with(s.cancelled[i].actor)
 	}
-	for i := range s.deferred {
-		actors = actors.with(s.deferred[i].through.Actor)
+	for i := range deferred {
+		actors = actors.with(deferred[i].through.Actor)
 	}
-	size, flags := 32+16*len(actors)+s.entryBytes()+2*len(s.entries)+8*len(s.cancelled), byte(0)
+	size, flags := 48+16*len(actors)+s.entryBytes()+2*len(s.entries)+8*len(s.cancelled), byte(0)
 	for i := range s.ledger {
 		if size += 18 + len(s.ledger[i].increments); s.ledger[i].lasting {
 			flags = flagIdempotencyKeys
@@ -91,7 +99,7 @@ func (s *state) encode() []byte {
 		b = actors.appendDot(wire.AppendBytes(b, c.path), vclock.Dot{Actor: c.actor, Counter: c.first})
 		return wire.AppendBool(binary.AppendVarint(binary.AppendUvarint(b, c.last-c.first), c.amount), c.duplicate)
 	})
-	b = appendSection(b, s.deferred, func(b []byte, d *deferredRemoval) []byte {
+	b = appendSection(b, deferred, func(b []byte, d *deferredRemoval) []byte {
 		return binary.AppendUvarint(actors.appendDot(wire.AppendBytes(b, d.path), d.through), uint64(d.time))
 	})
 	var previous *ledgerEntry
@@ -171,14 +179,21 @@ func decodeState(b []byte, t Type, wanted sections) (*state, error) {
 		return nil, err
 	}
 	s := &state{typ: t, clock: vclock.Clock(parts.entries.actors)}
+	if len(s.clock) > 0 && s.clock[0] == (vclock.Dot{}) {
+		s.clock = s.clock[1:] // This spares most states the copy below.
+	}
 	if outsideClock := func(d vclock.Dot) bool { return d.Counter == 0 }; slices.ContainsFunc(s.clock, outsideClock) {
 		s.clock = slices.DeleteFunc(slices.Clone(s.clock), outsideClock)
 	}
 	var errs [4]error
 	s.cancelled, errs[0] = readSection(&parts.cancelled, 6, compareCancellations, (*decoder).readCancellation)
+	s.since = parts.deferred.peekLifeStart()
 	if wanted&valueSections != 0 {
 		s.entries, errs[1] = readSection(&parts.entries, 4, compareEntries, (*decoder).readEntry)
 		s.deferred, errs[2] = readSection(&parts.deferred, 4, compareDeferred, (*decoder).readDeferred)
+		if s.since != 0 && errs[2] == nil {
+			s.deferred = s.deferred[1:]
+		}
 	}
 	if wanted&ledgerSections != 0 {
 		s.ledger, errs[3] = readSection(&parts.ledger, minLedgerEntryBytes, compareLedgerEntries, (*decoder).readLedgerEntry)
@@ -276,6 +291,20 @@ func (r *decoder) readDeferred(d, _ *deferredRemoval) {
 	d.path = r.readPath()
 	d.through, _ = r.readDot()
 	d.time = int64(r.Uint(math.MaxInt64))
+}
+
+// peekLifeStart returns the start of the life from the section of the deferred removals, or 0. It reads a copy of the decoder.
+func (r decoder) peekLifeStart() vclock.Time {
+	if r.Count(4) == 0 {
+		return 0
+	}
+
+	var first deferredRemoval
+	r.readDeferred(&first, nil)
+	if r.Err() != nil || len(first.path) > 0 || !first.through.Actor.IsZero() {
+		return 0
+	}
+	return vclock.Time(first.through.Counter)
 }
 
 const minLedgerEntryBytes = 16

@@ -2,11 +2,10 @@ package crdt
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
-// These tests show why no command compacts a map by removing its counters and adding their values again (decision 0001).
+// This test shows why no command compacts a map by removing its counters and adding their values again (decision 0001).
 
 func compactTo(value int) string {
 	return fmt.Sprintf(`{"remove":["n_counter"],"update":{"n_counter":%d}}`, value)
@@ -33,40 +32,5 @@ func TestConcurrentCompactionsDoubleACounter(t *testing.T) {
 			a.merge(b)
 			a.wantValue(`{"n_counter":201}`)
 		})
-	}
-}
-
-// A lock would not help. One compaction of an aged map removes more shares than maxCancellations, so a share that another
-// replica continues at the same time counts in full, in addition to its copy.
-func TestOneCompactionOfManySharesDoublesACounter(t *testing.T) {
-	const counters = 100
-	var fields []string
-	for i := range counters {
-		fields = append(fields, fmt.Sprintf(`"n%02d_counter"`, i))
-	}
-	each := func(amount int) string {
-		value := fmt.Sprintf(":%d", amount)
-		return "{" + strings.Join(fields, value+",") + value + "}"
-	}
-
-	for restarts, isExact := range map[int]bool{5: true, 2 * maxCancellations / counters: false} {
-		a, b, _ := newReplicas(t, Map)
-		a.apply(`{"update":` + each(100) + `}`)
-		b.merge(a)
-		for i := range restarts {
-			b.restart(uint64(10 + i))
-			b.apply(`{"update":` + each(1) + `}`)
-		}
-		a.merge(b)
-
-		b.apply(`{"remove":[`+strings.Join(fields, ",")+`],"update":`+each(100+restarts)+`}`, withContext(b.clock()), withID(1))
-		a.apply(`{"update":` + each(1) + `}`)
-		a.merge(b)
-
-		if isExact {
-			a.wantValue(each(101 + restarts))
-		} else if got := jsonOf(a.read()); !strings.Contains(got, fmt.Sprintf(":%d,", 201+restarts)) {
-			t.Errorf("no counter has counted its first share twice: %s", got)
-		}
 	}
 }

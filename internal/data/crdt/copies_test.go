@@ -161,12 +161,6 @@ func TestLimitsOfRemovingCopies(t *testing.T) {
 		b.at(ledgerAge + time.Second).apply(remove)
 		wantMerged(a, b, `["tea"]`)
 	})
-	forBothOrders(t, "the removal is deferred", Set, func(a, b, _ *testReplica) {
-		a.apply(add, withID(1))
-		b.apply(add, withID(1))
-		a.apply(remove, withContext(b.clock()))
-		wantMerged(a, b, `["tea"]`)
-	})
 	forBothOrders(t, "a late copy of a removal has no context", Set, func(a, b, c *testReplica) {
 		b.apply(deleteKey, withID(1))
 		c.at(time.Second).apply(add)

@@ -169,8 +169,6 @@ func (s *state) incrementShares(dst, shares []entry, p path, dot vclock.Dot, amo
 }
 
 const (
-	// maxCancellations limits the cancellations that belong to no share.
-	maxCancellations = 1024
 	// A write combines the cancelled duplicates if there are more than maxDuplicates. While the ledger has recent retries,
 	// more duplicates are likely to be found, so the limit is maxRecentDuplicates.
 	maxDuplicates       = 256
@@ -178,16 +176,16 @@ const (
 )
 
 // pruneCancellations drops the cancellations that are no longer needed after a write by the given actor at the time now,
-// and keeps their number bounded.
+// and keeps the number of duplicates bounded.
 //
 // A cancellation without a share is still needed if its actor has continued the share concurrently. That is
-// impossible if the actor is the writer, or if the actor has started a later share.
+// impossible if the actor is the writer, or if the actor has started a later share. Until then, it takes the room of
+// the removed share within the size limit.
 func (s *state) pruneCancellations(writer vclock.Actor, now int64) {
-	var unattached, duplicates int
+	var duplicates int
 	s.cancelled = slices.DeleteFunc(s.cancelled, func(c cancellation) bool {
 		h, ok := s.shareOf(c.path, c.actor)
 		if !ok && c.actor != writer {
-			unattached++
 			return false
 		}
 		obsolete := !ok || c.last < h.first
@@ -204,19 +202,6 @@ func (s *state) pruneCancellations(writer vclock.Actor, now int64) {
 		duplicates > maxDuplicates && !slices.ContainsFunc(s.ledger, func(e ledgerEntry) bool { return e.isRecentRetry(now) }) {
 		s.combineDuplicates(nil)
 	}
-	if unattached <= maxCancellations {
-		return
-	}
-	// What remains for each share is proportional to the size of the value. The others are dropped, so a share
-	// that was continued concurrently with its removal may count in full.
-	excess := unattached - maxCancellations
-	s.cancelled = slices.DeleteFunc(s.cancelled, func(c cancellation) bool {
-		if _, ok := s.shareOf(c.path, c.actor); ok || excess <= 0 {
-			return false
-		}
-		excess--
-		return true
-	})
 }
 
 // combineDuplicates replaces the cancelled duplicates of each share by one range with the sum of their amounts. The

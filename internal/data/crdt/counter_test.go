@@ -103,15 +103,22 @@ func incrementFields(n int, amount int64) string {
 	return `{"update":{` + strings.Join(fields, ",") + `}}`
 }
 
-func TestCancellationsWithoutAShareAreBounded(t *testing.T) {
+func TestRemovalOfManySharesKeepsNoTotal(t *testing.T) {
 	a, b, _ := newReplicas(t, Map)
-	a.apply(incrementFields(maxCancellations+100, 1))
+	a.apply(incrementFields(2000, 1000))
 	b.merge(a)
-	if b.apply(deleteKey); len(b.state().cancelled) != maxCancellations {
-		t.Errorf("there are %d cancellations", len(b.state().cancelled))
-	}
-	a.merge(b)
-	a.wantValue(missing)
+	b.apply(deleteKey)
+	a.apply(incrementFields(1, 1))
+	wantMerged(a, b, `{"0000_counter":1}`)
+}
+
+func TestRemovedSharesCountTowardsTheSizeLimit(t *testing.T) {
+	a, b, _ := newReplicas(t, Map)
+	a.apply(incrementFields(2000, 1))
+	b.merge(a)
+	b.maxBytes = 10_000
+	b.apply(deleteKey)
+	b.wantRejected(ErrTooLarge, "move it to a new key", incrementFields(1, 1))
 }
 
 func TestCombiningDuplicatesKeepsTheValue(t *testing.T) {
@@ -137,7 +144,7 @@ func TestCombiningDuplicatesKeepsTheValue(t *testing.T) {
 				c.wantValue(want)
 				c.apply(`{}`)
 				c.wantValue(want)
-				if n := len(c.state().cancelled); n > maxCancellations {
+				if n := len(c.state().cancelled); n > 1024 {
 					t.Fatalf("there are %d cancellations after round %d", n, i)
 				}
 			}

@@ -5,14 +5,14 @@
 //
 // A value of a data type is an ordinary object whose siblings are CRDT states. [Read] joins the
 // siblings. [Apply] joins them too, applies one operation, and replaces all siblings with a single
-// new one. Replication, hints, repair and reaping treat the states as opaque values, and the
-// replicas converge because their siblings do.
+// new one, apart from expired siblings that another replica may have renewed. Replication, hints,
+// repair and reaping treat the states as opaque values, and the replicas converge because their siblings do.
 //
 // The invariant is that a state includes every operation that its clock covers. Each replica
 // therefore shows exactly the result of the operations that it has seen. These rules maintain it:
 //
 //   - The client's context never becomes part of a clock, because the context may cover operations
-//     that the replica has not received. That part of a removal is deferred until they arrive.
+//     that the replica has not received. Such a removal is refused.
 //     Only the plain writes to a legacy counter break this rule.
 //   - A sibling has no request id, and a write leaves no request markers. A marker would drop every
 //     sibling of its request, together with the other operations that the sibling includes.
@@ -22,13 +22,14 @@
 //
 // # The state
 //
-// All types use the same state (state.go), which has five parts:
+// All types use the same state (state.go), which has six parts:
 //
 //	clock       the operations that the state includes
 //	entries     elements, registers, flags and shares of counters, each with a path and a dot
 //	cancelled   ranges of increments that do not count, because they were removed or applied twice
-//	deferred    removals whose context covers dots that have not arrived
+//	deferred    removals of entries in dormant siblings
 //	ledger      the latest operations, with their request ids and increments
+//	since       the time from which the value has existed without a gap
 //
 // # Retries
 //
@@ -46,6 +47,7 @@
 //	state.go, codec.go       the state, its join and its encoding
 //	value.go, json.go        how the siblings of an object become a value
 //	expiry.go                the expiry time of concurrent siblings
+//	dormant.go, survey.go    how a value starts again after it has expired
 //	counter.go, hll.go       the arithmetic of counters and sketches
 //	ledger.go, history.go    the detection of retries and duplicates
 //	copies.go                how the copies of a request become one write

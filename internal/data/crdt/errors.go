@@ -14,7 +14,7 @@ var (
 	ErrOldContext = errors.New("crdt: the removal would keep a total that its context covers")
 	ErrTooLarge   = errors.New("crdt: the value would exceed the size limit")
 	ErrReused     = errors.New("crdt: the request id was already used for a different operation")
-	ErrBehind     = errors.New("crdt: too many removals wait for operations that this replica has not received")
+	ErrBehind     = errors.New("crdt: the update depends on operations that unreachable members may have")
 )
 
 // clientError has a text for the client, and wraps one of the exported errors without repeating its text.

@@ -39,16 +39,21 @@ func sharesExpiry(t Type, o vclock.Object, expiry int64, now time.Time) bool {
 			return false
 		}
 		s, err := decodeSibling(&sibling, t, ledgerSections)
-		return err != nil || s.mayHaveDeleted(expiring.clock)
+		return err != nil || s.mayHaveDeleted(expiring)
 	})
 }
 
 func lacksExpiry(s vclock.Sibling) bool { return !s.Deleted && s.Expiry == 0 }
 func willExpire(s vclock.Sibling) bool  { return !s.Deleted && s.Expiry != 0 && s.Expiry != Never }
 
-// mayHaveDeleted reports whether the state may include a delete that the other clock does not cover.
+// mayHaveDeleted reports whether the state may include a delete that the other state lacks.
 // The state is then a new value, to which the expiry time of the old value does not apply.
-func (s *state) mayHaveDeleted(other vclock.Clock) bool {
+func (s *state) mayHaveDeleted(expiring *state) bool {
+	if s.since <= expiring.since {
+		return false // The value has existed for at least as long as the other.
+	}
+
+	other := expiring.clock
 	deleteChecksum := Delete(s.typ).checksum
 
 	var remembered uint64

@@ -37,14 +37,14 @@ func TestOperationSetsOrClearsTheExpiry(t *testing.T) {
 	r.at(1000 * time.Hour).wantValue(`10`)
 }
 
-func TestExpiredEntriesDoNotReturnFromAnotherReplica(t *testing.T) {
+func TestEntriesReturnFromAReplicaThatHasClearedTheExpiry(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"old"}`, withExpiry(time.Minute))
 	b.merge(a)
 	b.apply(`{"add":"concurrent"}`, withoutExpiry)
 	a.at(time.Hour).apply(`{"add":"new"}`)
 	a.merge(b)
-	a.wantValue(`["concurrent","new"]`)
+	a.wantValue(`["concurrent","new","old"]`)
 }
 
 func TestOperationExtendsConcurrentSiblings(t *testing.T) {
@@ -104,6 +104,13 @@ func TestExpiryOfConcurrentSiblings(t *testing.T) {
 			b.merge(a)
 			a.apply(`0`, inAMinute)
 			b.apply(`10`)
+		}, time.Minute},
+		"b has a stale copy and a full ledger": {func(a, b *testReplica) {
+			a.apply(`1`)
+			b.merge(a)
+			a.apply(`0`, inAMinute)
+			b.apply(`10`)
+			b.fillLedger()
 		}, time.Minute},
 		"b has only seen an earlier delete": {func(a, b *testReplica) {
 			a.apply(`100`)
@@ -217,6 +224,7 @@ func TestDeleteDoesNotExtendAValue(t *testing.T) {
 	a, b, _ := newReplicas(t, Counter)
 	a.apply(`1`, withExpiry(time.Minute))
 	read := withContext(a.clock())
+	b.merge(a)
 	a.apply(`10`, withExpiry(time.Minute))
 	b.apply(deleteKey, read) // This leaves a tombstone beside the value.
 	b.merge(a)
@@ -228,8 +236,7 @@ func TestDeleteDoesNotExtendAValue(t *testing.T) {
 	}
 }
 
-// Only the latest operation of each side of a network partition decides whether the other side's value is extended.
-func TestExpiredSideOfAPartitionIsForgotten(t *testing.T) {
+func TestPartitionMayOutlastTheTTL(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"removed"}`, withExpiry(time.Minute))
 	b.merge(a)
@@ -237,11 +244,11 @@ func TestExpiredSideOfAPartitionIsForgotten(t *testing.T) {
 	b.at(50*time.Second).apply(`{"add":"b"}`, withExpiry(110*time.Second))
 	b.at(100*time.Second).apply(`{"add":"b"}`, withExpiry(160*time.Second))
 	b.merge(a)
-	b.wantValue(`["b","removed"]`)
+	b.wantValue(`["a","b"]`)
 }
 
-// A replica that drops an expired sibling keeps an older version of its share, but has a clock that covers the newer
-// version. Each state then seems to have removed the other state's version.
+// A replica that drops an expired sibling although a renewal exists, as an unacknowledged one may, keeps an older version
+// of its share, but has a clock that covers the newer version. Each state then seems to have removed the other state's version.
 func TestShareSurvivesIfTwoStatesCoverEachOthersVersion(t *testing.T) {
 	a, b, c := newReplicas(t, Counter)
 	a.apply(`1000`, withExpiry(time.Minute))
@@ -251,7 +258,7 @@ func TestShareSurvivesIfTwoStatesCoverEachOthersVersion(t *testing.T) {
 	c.at(60*time.Second).apply(`10`, withExpiry(time.Hour))
 	b.at(50*time.Second).apply(`1`, withExpiry(110*time.Second))
 	b.at(100*time.Second).apply(`1`, withExpiry(160*time.Second))
-	b.merge(a)
+	b.record.Object.Clock = b.clock().Join(a.clock())
 	b.apply(`1`, withExpiry(160*time.Second))
 	b.wantValue(`1003`)
 	b.merge(c)
@@ -264,7 +271,7 @@ func TestOperationOnAValueThatDoesNotExpireNeedsNoRead(t *testing.T) {
 	cleared.apply(`1`, withoutExpiry)
 
 	for _, r := range []*testReplica{plain, cleared} {
-		if newUpdate(t, Counter, `1`).ShouldReadFirst(r.record.Object, r.now) {
+		if newUpdate(t, Counter, `1`).ShouldReadFirst(r.record.Object) {
 			t.Errorf("an increment of %+v reads first", r.record.Object)
 		}
 	}

@@ -80,6 +80,27 @@ func TestStateFormat(t *testing.T) {
 	}
 }
 
+func TestLifeStartFormat(t *testing.T) {
+	dot := vclock.Dot{Actor: vclock.Actor{Run: 0xf0, Epoch: 2}, Counter: 1}
+	s := &state{typ: Set, clock: vclock.Clock{dot}, entries: []entry{{dot: dot}}, since: 300}
+	encoded := fromHex(t, `01 00
+		02
+			0000000000000000 00 00
+			00000000000000f0 02 01
+		00000005 01
+			00 01 01 00
+		00000001 00
+		00000006 01
+			00 00 ac02 00
+		00000001 00`)
+	if got := s.encode(); !reflect.DeepEqual(got, encoded) {
+		t.Fatalf("the encoding is\n%x, want\n%x", got, encoded)
+	}
+	if got := mustDecode(t, Set, encoded); got.since != 300 || len(got.deferred) != 0 || !got.clock.Equal(s.clock) {
+		t.Errorf("the state decodes to %+v", got)
+	}
+}
+
 func TestSiblingFormat(t *testing.T) {
 	for number, name := range map[Type]string{1: "counter", 2: "set", 3: "gset", 4: "map", 5: "hll"} {
 		r := newReplica(t, number, 1)

@@ -29,7 +29,7 @@ func TestFreedStateActsLikeAnExpiredOne(t *testing.T) {
 
 		a.wantValue(missing)
 		a.wantRetry(`1`, withKey)
-		if o := a.record.Object; !HasIdempotencyKey(o) || !newUpdate(t, Counter, `1`).ShouldReadFirst(o, a.now) {
+		if o := a.record.Object; !HasIdempotencyKey(o) || !newUpdate(t, Counter, `1`).ShouldReadFirst(o) {
 			t.Errorf("freed %t: the record would be reaped early, or an update would miss a renewal", isFreed)
 		}
 
@@ -38,9 +38,6 @@ func TestFreedStateActsLikeAnExpiredOne(t *testing.T) {
 		b.wantValue(`7`)
 		a.apply(`8`, withID(2))
 		a.wantValue(`8`)
-		if a.caveats != Restarted || b.caveats != 0 {
-			t.Errorf("freed %t: the restart has the caveats %v, and the renewed value %v", isFreed, a.caveats, b.caveats)
-		}
 	}
 }
 

@@ -105,7 +105,7 @@ func FuzzParseOperation(f *testing.F) {
 			t.Fatalf("the source gives another operation, or the operation is a delete; the error is %v", err)
 		}
 		r := newReplica(t, typ, 1)
-		tryUpdate(r, &Update{Operation: op, HasContext: true, Context: clockOfStrangers(1)})
+		tryUpdate(r, &Update{Operation: op, HasContext: true})
 		tryUpdate(r, &Update{Operation: op})
 	})
 }

@@ -23,11 +23,11 @@ type testReplica struct {
 	history  *History
 	now      time.Time
 	maxBytes int64
-	caveats  Caveats // of the latest operation
+	reach    Reach // of its surveys, which merge nothing
 }
 
 func newReplica(t testing.TB, typ Type, run uint64) *testReplica {
-	r := &testReplica{t: t, typ: typ, now: startTime, maxBytes: 1 << 20}
+	r := &testReplica{t: t, typ: typ, now: startTime, maxBytes: 1 << 20, reach: SomeOperations}
 	r.restart(run)
 	return r
 }
@@ -83,12 +83,16 @@ func newUpdate(t testing.TB, typ Type, body string, options ...option) *Update {
 }
 
 func (r *testReplica) applyUpdate(u *Update) (applied bool, err error) {
-	r.caveats = 0
 	before, history := r.record, r.history.ForKey(7)
-	after, applied, err := Apply(before, u, Replica{
+	replica := Replica{
 		Actors: r.actors, History: history, Time: max(vclock.TimeOf(r.now), before.Object.LatestTime()+1), Now: r.now, MaxBytes: r.maxBytes,
-		OnCaveats: func(c Caveats) { r.caveats = c },
-	})
+	}
+
+	after, applied, err := Apply(before, u, replica)
+	if asked, ok := errors.AsType[*SurveyFirstError](err); ok {
+		u.Survey = Survey{Began: asked.Now, Reach: r.reach}
+		after, applied, err = Apply(before, u, replica)
+	}
 	if !applied && (!after.Object.Equal(before.Object) || after.Actor != before.Actor) {
 		r.t.Fatalf("an update that was not applied has changed the record; the error is %v", err)
 	}

@@ -101,7 +101,7 @@ func TestMergeDoesNotLowerThePrecisionOfASketch(t *testing.T) {
 	exact.wantRejected(ErrInvalid, "from 14 to 4", merge)
 	exact.apply(merge, withPrecision(MinPrecision))
 
-	if !newUpdate(t, HLL, merge).ShouldReadFirst(empty.record.Object, empty.now) {
+	if !newUpdate(t, HLL, merge).ShouldReadFirst(empty.record.Object) {
 		t.Error("a replica without the key does not look for a sketch on the other replicas")
 	}
 	empty.apply(merge) // A load of an export does this.

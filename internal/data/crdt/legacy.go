@@ -34,13 +34,15 @@ func LegacyCounter(o vclock.Object) (counter vclock.Object, ok bool) {
 // must not be stored, because it would keep the total.
 func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write, error) {
 	context := del.Context.Unmarked()
-	now := del.Time.Wall().UnixMilli()
+	if !counter.Clock.Descends(context) {
+		return vclock.Write{}, errContextAhead
+	}
 
 	s := joinAll(Counter, counter, allSections)
-	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil, now); err != nil {
+	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil); err != nil {
 		return vclock.Write{}, err
 	}
-	s.pruneCancellations(vclock.Actor{}, now)
+	s.pruneCancellations(vclock.Actor{}, del.Time.Wall().UnixMilli())
 
 	// The operations that the context does not cover stay in their own siblings.
 	s.clock = context

@@ -62,9 +62,10 @@ func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
 	})
 	start("the context is ahead", func(a, b *testReplica, _ vclock.Clock) {
 		a.apply(`100`)
-		b.deleteLegacy(a.clock())
-		a.apply(`1`)
-		wantMerged(a, b, `1`)
+		if err := b.tryDeleteLegacy(a.clock()); !errors.Is(err, ErrBehind) {
+			a.t.Errorf("the delete has returned %v", err)
+		}
+		wantMerged(a, b, `1100`)
 	})
 	start("an increment has two copies", func(a, b *testReplica, _ vclock.Clock) {
 		a.apply(`5`, withID(1))
@@ -86,27 +87,6 @@ func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
 		}
 		wantMerged(a, b, `1001`)
 	})
-}
-
-func TestLegacyTombstoneIsBounded(t *testing.T) {
-	r := newReplica(t, Counter, 1)
-	large := state{typ: Counter}
-	var unknown vclock.Clock
-	for i := range uint64(maxCancellations + 1) {
-		actor := vclock.Actor{Run: 10 + i, Epoch: 1}
-		large.cancelled = append(large.cancelled, cancellation{actor: actor, first: 1, last: 1})
-		unknown = append(unknown, vclock.Dot{Actor: actor, Counter: 1})
-	}
-	r.put(large.asTombstone(0))
-
-	if err := r.tryDeleteLegacy(r.clock().Join(unknown)); !errors.Is(err, ErrBehind) {
-		t.Errorf("a delete that defers too many removals has returned %v", err)
-	}
-
-	r.deleteLegacy(r.clock())
-	if s := r.state(); len(s.cancelled) > maxCancellations || len(s.deferred) > maxDeferred {
-		t.Errorf("the tombstone has %d cancellations and %d deferred removals", len(s.cancelled), len(s.deferred))
-	}
 }
 
 func TestPlainValueIsNoLegacyCounter(t *testing.T) {

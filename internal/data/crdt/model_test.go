@@ -35,7 +35,7 @@ type model struct {
 	expiryRNG *rand.Rand
 	sign      int64 // of all increments
 	forgetful bool  // days pass, so that the ledgers lose their entries
-	expiring  bool  // the value expires when a day passes
+	expiring  bool  // each update renews the value for an hour, and such times pass
 	steady    bool  // no client deletes the value, clears its expiry time or retries
 	replicas  []*testReplica
 	requests  []*oracleRequest
@@ -84,6 +84,10 @@ func (m *model) step() {
 	i := m.rng.IntN(len(m.replicas))
 	// The clocks of the replicas drift apart, and are sometimes equal.
 	m.replicas[i].now = m.replicas[i].now.Add(time.Duration(m.rng.IntN(3)) * time.Millisecond)
+	if m.expiring && m.expiryRNG.IntN(5) == 0 {
+		m.advance("pause", time.Duration(1+m.expiryRNG.IntN(2))*25*time.Minute)
+	}
+
 	switch n := m.rng.IntN(100); {
 	case n < 38 && len(m.requests) < modelRequests:
 		m.send(i, m.newRequest(m.rng.IntN(7) == 0 && !m.steady), m.rng.IntN(4) > 0)
@@ -103,13 +107,26 @@ func (m *model) step() {
 	case n < 97 && !m.steady:
 		m.deleteAndReap()
 	case m.forgetful:
-		m.record("day", "all clocks advance")
-		for _, r := range m.replicas {
-			r.now = r.now.Add(ledgerAge + time.Second)
-		}
-		for _, a := range m.attempts {
-			a.expired = m.expiring
-		}
+		m.advance("day", ledgerAge+time.Second)
+	}
+}
+
+// advance lets time pass at all replicas.
+func (m *model) advance(event string, d time.Duration) {
+	m.record(event, "all clocks advance by %v", d)
+	for _, r := range m.replicas {
+		r.now = r.now.Add(d)
+	}
+	if m.expiring {
+		m.now = m.replicas[0].now.UnixMilli()
+	}
+}
+
+// survey lets replica i merge the records of all replicas.
+func (m *model) survey(i int) {
+	m.record("survey", "replica %d", i)
+	for _, r := range m.replicas {
+		m.deliver(i, r.record.Object)
 	}
 }
 
@@ -126,6 +143,13 @@ func (m *model) newRequest(isDelete bool) *oracleRequest {
 // send lets replica i apply an attempt of the request.
 func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	replica := m.replicas[i]
+	isConnected := m.expiryRNG.IntN(6) == 0
+	replica.reach = SomeOperations
+	if isConnected {
+		m.survey(i)
+		replica.reach = AllOperations
+	}
+
 	u, before := newUpdate(m.t, m.typ, r.body), replica.clock()
 	u.RequestID, u.Retry = r.id, len(r.attempts) > 0
 	u.Expiry = m.chooseExpiry(replica.now)
@@ -151,6 +175,9 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	case errors.Is(err, ErrNotPresent) && !hasContext && m.lacksItem(before, r, allAttempts):
 		m.record("not present", "%v", err)
 		return
+	case errors.Is(err, ErrBehind) && !isConnected && len(r.removals) > 0 && !before.Descends(a.context):
+		m.record("behind", "%v", err)
+		return
 	case errors.Is(err, ErrOldContext) && hasContext && m.mayKeepTotal(before, a.context):
 		m.record("old context", "%v", err)
 		return
@@ -159,13 +186,18 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	case lacksItem || !applied || err != nil:
 		m.fail("applied is %t and the error is %v, but the oracle says that an item is absent: %t", applied, err, lacksItem)
 	}
-	sibling := replica.record.Object.Siblings[0]
+	sibling, _ := replica.record.Object.Winner()
 	a.dot, a.time, a.sketch = sibling.Dot, sibling.Time, append(sketchElements(m.liveWrites(before, seenAttempts)[""]), r.elements...)
 	r.attempts, m.attempts = append(r.attempts, a), append(m.attempts, a)
 	m.record(fmt.Sprint("attempt ", len(r.attempts)), "dot %v", a.dot)
 	if len(r.removals) > 0 && !before.Descends(a.context) {
-		m.events["deferred"]++
+		m.events["reaped context"]++
 	}
+	if siblings := replica.record.Object.Siblings; len(siblings) > 1 && isConnected {
+		m.fail("%d siblings remain although all replicas have replied", len(siblings))
+	}
+	m.events["dormant"] += len(replica.record.Object.Siblings) - 1
+	m.events["deferred"] += len(replica.state().deferred)
 	m.checkUpdatedExpiry(u, valueBefore, replica.read())
 	m.check(i)
 }
@@ -285,8 +317,9 @@ func (m *model) deleteAndReap() {
 		m.fail("a delete that has seen everything has left a live sibling")
 	}
 	m.messages = nil
+	allReap := m.rng.IntN(2) == 0
 	for i, r := range m.replicas[:modelOwners] {
-		if m.rng.IntN(3) > 0 {
+		if allReap || m.rng.IntN(2) == 0 {
 			m.record("reap", "replica %d", i)
 			r.record = vclock.Record{}
 		}
@@ -410,7 +443,7 @@ func TestReplicasShowTheOperationsThatTheirClocksCover(t *testing.T) {
 			}
 		})
 	}
-	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap", "copy removed",
+	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "behind", "reaped context", "not present", "restart", "handoff", "reap", "copy removed",
 		"old context", "expiry kept")
 }
 
@@ -440,6 +473,21 @@ func TestNoOperationIsLostWhenLedgersForgetOrValuesExpire(t *testing.T) {
 		})
 	}
 	wantEvents(t, events, "day", "excess", "correction", "copy removed")
+}
+
+// The oracle is exact here: a value has every operation since its latest gap, and none from before.
+func TestRenewedValueKeepsTheOperationsOfAllReplicas(t *testing.T) {
+	events := map[string]int{}
+	for _, typ := range allTypes {
+		t.Run(typ.String(), func(t *testing.T) {
+			for seed := range *histories {
+				m := newModel(t, typ, seed, events)
+				m.steady, m.expiring = true, true
+				m.run()
+			}
+		})
+	}
+	wantEvents(t, events, "pause", "survey", "dormant", "deferred", "handoff", "restart")
 }
 
 // reachableStates returns the encoded states that occur in one random history since its last reaping.

@@ -111,6 +111,8 @@ type Update struct {
 	RequestID vclock.RequestID // zero if the request is never retried
 	Retry     bool             // the request is known to be a retry
 	Expiry    int64            // the new expiry time of the value in Unix milliseconds, Never, or 0 to keep it; a delete ignores it
+
+	Survey Survey // set by the coordinator after a [SurveyFirstError]
 }
 
 // RequiresRead reports whether the update has a removal without a context. Such an update removes what the replica

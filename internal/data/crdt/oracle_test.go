@@ -45,20 +45,20 @@ type oracleAttempt struct {
 	hasContext bool
 	replaced   vclock.Clock // the replica's clock before the attempt
 	expiry     int64        // as in Update
-	expired    bool
-	sketch     []string // the elements of the whole sketch, which is written and removed as a unit
+	sketch     []string     // the elements of the whole sketch, which is written and removed as a unit
 }
 
 type oracle struct {
 	typ      Type
 	attempts []*oracleAttempt
+	now      int64 // in Unix milliseconds, or 0 if no value expires
 }
 
 func isInside(item, outer string) bool { return item == outer || strings.HasPrefix(item, outer+"/") }
 
 // isRemoved reports whether a removal that the clock covers has seen the attempt's write to the item.
 func (o *oracle) isRemoved(clock vclock.Clock, a *oracleAttempt, item string) bool {
-	return a.expired || slices.ContainsFunc(o.attempts, func(by *oracleAttempt) bool {
+	return slices.ContainsFunc(o.attempts, func(by *oracleAttempt) bool {
 		return clock.Covers(by.dot) && by.context.Covers(a.dot) &&
 			slices.ContainsFunc(by.request.removals, func(r oracleRemoval) bool { return isInside(item, r.item) })
 	})
@@ -77,13 +77,28 @@ const (
 	allAttempts  reading = true
 )
 
-// liveWrites returns the writes that the clock covers and that have not been removed, by item.
+// lifeStart returns the time since which the operations that the clock covers have kept the value alive without a gap.
+// It does not matter which replicas have applied them. With allAttempts, a deleted operation keeps nothing alive.
+func (o *oracle) lifeStart(clock vclock.Clock, removes reading) int64 {
+	start := o.now
+	for _, a := range slices.Backward(o.attempts) {
+		isDeleted := removes == allAttempts && slices.ContainsFunc(a.request.attempts, func(b *oracleAttempt) bool { return o.isRemoved(clock, b, "") })
+		if clock.Covers(a.dot) && a.request.body != "" && !isDeleted && a.expiry > start {
+			start = min(start, a.time.Wall().UnixMilli())
+		}
+	}
+	return start
+}
+
+// liveWrites returns the writes that the clock covers and that have neither been removed nor expired, by item.
 func (o *oracle) liveWrites(clock vclock.Clock, removes reading) map[string][]liveWrite {
-	live := map[string][]liveWrite{}
+	live, start := map[string][]liveWrite{}, o.lifeStart(clock, removes)
 	for _, a := range o.attempts {
 		for _, w := range a.request.writes {
 			isGone := func(b *oracleAttempt) bool {
-				return (b == a || removes == allAttempts) && clock.Covers(b.dot) && (w.retracted && !b.hasContext || o.isRemoved(clock, b, w.item))
+				hasExpired := o.now != 0 && b.expiry <= start
+				return (b == a || removes == allAttempts) && clock.Covers(b.dot) &&
+					(hasExpired || w.retracted && !b.hasContext || o.isRemoved(clock, b, w.item))
 			}
 			if clock.Covers(a.dot) && !slices.ContainsFunc(a.request.attempts, isGone) {
 				live[w.item] = append(live[w.item], liveWrite{w, a})

@@ -4,24 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"time"
 
 	"cartwheel/vclock"
 )
 
-// A state keeps at most maxDeferred deferred removals, each for at most deferredAge. The operations that a removal
-// waits for may never arrive, for example if its context is from before the key was deleted and reaped.
-const (
-	maxDeferred = 1000
-	deferredAge = 30 * 24 * time.Hour
-)
-
-// deferredRemoval is the part of a removal that concerns operations of one actor which the replica had not received.
-// It removes what that actor wrote inside path, up to the operation through.
+// deferredRemoval is the part of a removal that concerns operations of one actor which the state does not include, because
+// they are dormant. Earlier releases also stored one for operations that the replica had not received. It removes what that
+// actor wrote inside path, up to the operation through, and stays until the state includes that operation.
 type deferredRemoval struct {
 	path    path
 	through vclock.Dot
-	time    int64 // Unix milliseconds
+	time    int64 // Unix milliseconds; only the PreviousRelease uses it
 }
 
 // compareDeferred puts the removal that covers the most first, among those for one path and actor.
@@ -120,12 +113,10 @@ func (s *state) applyDeferred() {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
 }
 
-// applyRemovals applies the removals of an update at the given time in Unix milliseconds. Without a context, they
-// remove everything that the state has, and the item of a removal must exist. A context also covers the given copies.
-func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) error {
-	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool {
-		return s.clock.Covers(d.through) || now-d.time > deferredAge.Milliseconds()
-	})
+// applyRemovals applies the removals of an update. Without a context, they remove everything that the state has, and the
+// item of a removal must exist. A context also covers the given copies.
+func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool) error {
+	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
 	if len(u.removals) == 0 {
 		return nil
 	}
@@ -141,35 +132,17 @@ func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) 
 				"a remove with the context of a read succeeds in that case", removal.path.describe())
 		}
 		if r.keepsTotal {
-			return newError(ErrOldContext, "the %s has had updates since the context was read, and its old total cannot be separated from them, "+
-				"so nothing was changed; read the key again and use the new context, or send no context to remove those updates too",
-				removal.path.describe())
+			return oldContextError(removal.path)
 		}
 	}
 	r.finish()
 	if len(r.cancellations) > 0 && !context.Descends(s.clock) {
 		s.cancelDuplicates() // The context may have covered only some copies of an increment.
 	}
-	return s.deferRemovals(u.removals, context, now)
+	return nil
 }
 
-// deferRemovals keeps the parts of the removals that concern operations which the state has not seen.
-func (s *state) deferRemovals(removals []removal, context vclock.Clock, now int64) error {
-	var added []deferredRemoval
-	for _, dot := range context {
-		// Stop early, because the product of the two lists can be very large.
-		for i := 0; i < len(removals) && !s.clock.Covers(dot) && len(added) <= maxDeferred; i++ {
-			added = append(added, deferredRemoval{removals[i].path, dot, now})
-		}
-	}
-	if len(added) == 0 {
-		return nil
-	}
-	sortBy(added, compareDeferred)
-	s.deferred = withoutSubsumed(union(s.deferred, added, compareDeferred))
-	if len(s.deferred) > maxDeferred {
-		return newError(ErrBehind, "the context includes operations that the reachable replicas do not have, and more than %d removals "+
-			"would have to wait for them; read the key again and use the new context, or retry later", maxDeferred)
-	}
-	return nil
+func oldContextError(p path) error {
+	return newError(ErrOldContext, "the %s has had updates since the context was read, and its old total cannot be separated from them, "+
+		"so nothing was changed; read the key again and use the new context, or send no context to remove those updates too", p.describe())
 }

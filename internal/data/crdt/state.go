@@ -17,6 +17,10 @@ type state struct {
 	cancelled []cancellation
 	deferred  []deferredRemoval
 	ledger    []ledgerEntry
+
+	// since is the time from which the value has existed without a gap, or 0 if that is unknown.
+	// A state without entries does not store it.
+	since vclock.Time
 }
 
 // entry is what the operation with the given dot wrote at a path. A path has several entries if
@@ -51,8 +55,19 @@ func join(a, b *state) *state {
 		cancelled: withoutNested(union(a.cancelled, b.cancelled, compareCancellations)),
 		deferred:  withoutSubsumed(union(a.deferred, b.deferred, compareDeferred)),
 		ledger:    union(a.ledger, b.ledger, compareLedgerEntries),
+		since:     earlierStart(a.since, b.since),
 	}
 }
+
+// joinCopies is like join, but first drops from each state the copies of the requests that the other has removed.
+func joinCopies(a, b *state) *state {
+	a.dropRemovedCopies(b)
+	b.dropRemovedCopies(a)
+	return join(a, b)
+}
+
+// earlierStart returns the earlier of two values of state.since.
+func earlierStart(a, b vclock.Time) vclock.Time { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // joinEntries keeps each entry that both states have, or that the other state has not seen. If a state has
 // seen an entry's dot but lacks the entry, that state has replaced or removed it.

@@ -45,6 +45,10 @@ func decodeSibling(s *vclock.Sibling, t Type, wanted sections) (*state, error) {
 	if err != nil {
 		return nil, wrongTypeError(t, "a value that cannot be decoded ("+err.Error()+")")
 	}
+
+	if decoded.since == 0 && !s.Deleted {
+		decoded.since = s.Time // Earlier releases have stored only the time of the latest operation.
+	}
 	return decoded, nil
 }
 
@@ -107,7 +111,6 @@ type Value struct {
 	state  *state
 
 	storedExpiry int64 // like Expiry, but Never if the expiry was cleared
-	omitsExpired bool  // the join has left out an expired state
 }
 
 // Read returns the value that an object has at the given time. It fails with [ErrWrongType] if a live sibling is not a
@@ -123,15 +126,9 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	v, states, endless := Value{Type: t, state: &state{typ: t}}, 0, false
 	cutoff := expiryCutoff(o, now.UnixMilli())
 	var corrections []cancellation
-	hasFreedState := false
 	for i := range o.Siblings {
 		sibling := &o.Siblings[i]
-		if hasExpired(sibling, cutoff) {
-			v.omitsExpired = v.omitsExpired || sibling.ContentType == t.ContentType()
-			continue
-		}
-		if sibling.Deleted && sibling.ContentType != t.ContentType() {
-			hasFreedState = hasFreedState || isFreedState(sibling)
+		if hasExpired(sibling, cutoff) || sibling.Deleted && sibling.ContentType != t.ContentType() {
 			continue
 		}
 		s, err := decodeSibling(sibling, t, wanted)
@@ -146,9 +143,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			continue
 		}
 		if states++; states > 1 {
-			v.state.dropRemovedCopies(s)
-			s.dropRemovedCopies(v.state)
-			s = join(v.state, s)
+			s = joinCopies(v.state, s)
 		}
 		v.state = s
 		if !sibling.Deleted {
@@ -158,9 +153,6 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	v.state.addCancellations(slices.DeleteFunc(corrections, v.state.hasCancelled))
 	if states > 1 {
 		v.state.settle()
-	}
-	if hasFreedState && states == 0 { // Any other state is probably a renewal of the freed one.
-		v.omitsExpired = true
 	}
 	if endless && !sharesExpiry(t, o, v.storedExpiry, now) {
 		v.storedExpiry = 0
@@ -176,19 +168,33 @@ func hasExpired(s *vclock.Sibling, now int64) bool {
 }
 
 // expiryCutoff returns the time at which a sibling must still have been alive to be a part of the value. An operation
-// extends the life of the whole value, including the concurrent siblings that had not expired when it was written.
+// extends the life of the whole value, so that includes each concurrent sibling that expired after the life began.
 func expiryCutoff(o vclock.Object, now int64) int64 {
+	if !slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return hasExpired(&s, now) }) {
+		return now
+	}
+
 	cutoff := now
+	isCounted := make([]bool, len(o.Siblings))
 	for changed := true; changed; {
 		changed = false
 		for i := range o.Siblings {
-			s := &o.Siblings[i]
-			if written := s.Time.Wall().UnixMilli(); !s.Deleted && !hasExpired(s, cutoff) && written < cutoff {
-				cutoff, changed = written, true
+			if s := &o.Siblings[i]; !isCounted[i] && !s.Deleted && !hasExpired(s, cutoff) {
+				cutoff = min(cutoff, lifeStart(s).Wall().UnixMilli())
+				isCounted[i], changed = true, true
 			}
 		}
 	}
 	return cutoff
+}
+
+// lifeStart returns the time since which the value in a sibling has existed.
+func lifeStart(sibling *vclock.Sibling) vclock.Time {
+	s, err := decodeSibling(sibling, TypeOfContent(sibling.ContentType), 0)
+	if err != nil {
+		return sibling.Time // The sibling is a plain value.
+	}
+	return s.since
 }
 
 // Exists reports whether the key has a value. A set or map that has been emptied exists until the key is deleted.
@@ -200,7 +206,7 @@ func (v Value) Sketch() []byte { return mergeSketches(v.state.entries, MaxPrecis
 // Encode returns the value as one state, which is how the routes for plain objects show it. The ledger is left out.
 func (v Value) Encode() []byte {
 	s := *v.state
-	s.ledger = nil
+	s.ledger, s.since = nil, 0
 	return s.encode()
 }
 

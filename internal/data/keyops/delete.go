@@ -39,7 +39,6 @@ func (op *Op) delete(ctx context.Context) error {
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
 	op.Result.Receipt = done.Receipt
-	op.warnOfCaveats(done.Receipt.Caveats)
 	switch {
 	case err != nil:
 		return err

@@ -36,7 +36,6 @@ func (op *Op) update(ctx context.Context) error {
 		return err
 	}
 	op.noteExpiry(expiryOfUpdate(&put, op.Result.Object))
-	op.warnOfCaveats(op.Result.Receipt.Caveats)
 	if precision, isCoarse := put.Update.CoarseMerge(); isCoarse {
 		op.warn(fmt.Sprintf("The merged sketch has the precision %d, which is below the bucket's "+
 			"hll_precision, so the estimates of this key are less accurate until the key is deleted.", precision))
@@ -45,24 +44,6 @@ func (op *Op) update(ctx context.Context) error {
 		op.showUpdated(t, err != nil)
 	}
 	return nil
-}
-
-const (
-	// keptTotalWarning concerns only a removal that an owner of the PreviousRelease has applied.
-	keptTotalWarning = "A counter may have kept its old total, because the context is older than the operations that the value " +
-		"remembers; read the key again, and repeat the remove or delete with the new context."
-	restartedWarning = "The value had expired, and this update started it again without having read a majority of the owners. " +
-		"If another owner has renewed the value, its earlier content will be lost; renew values long before they expire."
-)
-
-// warnOfCaveats tells the client why its successful update or delete may have a wrong result.
-func (op *Op) warnOfCaveats(caveats crdt.Caveats) {
-	if caveats.Has(crdt.KeptTotal) {
-		op.warn(keptTotalWarning)
-	}
-	if caveats.Has(crdt.Restarted) {
-		op.warn(restartedWarning)
-	}
 }
 
 // showUpdated makes the result show the value after an acknowledged update. If there is none to show, the result has a

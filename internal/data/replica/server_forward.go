@@ -56,10 +56,6 @@ func isAbandoned(err error) bool {
 }
 
 func (p *forwardedPut) response(result quorum.PutResult, err error) transport.Response {
-	if !p.request.AcceptsCaveats {
-		result.Receipt.Caveats = 0 // The sender has not asked for them.
-	}
-
 	payload, tail := encodeResult(result, err, p.request.ReturnBody)
 	return transport.Response{Ring: p.ring, Payload: payload, Tail: tail}
 }

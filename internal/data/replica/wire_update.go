@@ -20,7 +20,7 @@ func encodeUpdate(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [
 	u := p.Update
 	put := quorum.PutRequest{
 		Key: p.Key, Context: u.Context, RequestID: p.RequestID, Deleted: u.IsDelete(), Value: u.Source(),
-		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Zone: p.Zone, IsRepeat: p.IsRepeat, AcceptsCaveats: p.AcceptsCaveats,
+		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Zone: p.Zone, IsRepeat: p.IsRepeat,
 		WantedW: p.WantedW, Options: p.Options,
 	}
 	b := binary.AppendUvarint([]byte{byte(u.Type()), byte(u.Precision)}, uint64(min(p.Attempt, maxInt)))

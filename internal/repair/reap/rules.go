@@ -103,9 +103,10 @@ func recheckTime(o vclock.Object, lastRead int64) int64 {
 // rounded up to a full hour, so that all owners drop the same records at the same time.
 //
 // A linearizable key always needs a round, because its owners must not drop it by their own clocks.
+// So does a data type, because an unreachable replica can renew its content beyond any ttl.
 func (b Bucket) ttlDropTime(o vclock.Object) int64 {
 	at := max(Bucket{}.deadFrom(o), o.LatestTime().Wall().Add(b.MaxTTL).UnixMilli())
-	if b.MaxTTL == 0 || at > never-2*day || register.Is(o) {
+	if b.MaxTTL == 0 || at > never-2*day || register.Is(o) || crdt.TypeOf(o) != crdt.None {
 		return never
 	}
 	return (at + day + hour - 1) / hour * hour

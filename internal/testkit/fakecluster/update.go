@@ -14,6 +14,7 @@ import (
 func (c *Cluster) applyUpdate(r quorum.PutRequest) (quorum.PutResult, error) {
 	u, record := *r.Update, c.Records[r.Key.Name()]
 	u.RequestID, u.Retry, u.Expiry = r.RequestID, r.Attempt != 1, r.Expiry
+	u.Survey = crdt.Survey{Began: crdt.Never, Reach: crdt.AllOperations} // There is no other replica.
 	record, _, err := crdt.Apply(record, &u, crdt.Replica{Actors: c.Actors, Time: c.clock.Now(record.Object.LatestTime()), Now: time.Now(), MaxBytes: 1 << 20})
 	for cause, reason := range map[error]quorum.Reason{
 		crdt.ErrInvalid: quorum.InvalidOperation, crdt.ErrWrongType: quorum.WrongType, crdt.ErrNotPresent: quorum.NotPresent,
