@@ -3,5 +3,5 @@ package keyops
 // DoubtfulWriteWarnings are the warnings with which a write is applied, but may not have had exactly the requested effect.
 // The commands recognize them by their text, also from nodes of another release, so the texts must not change.
 var DoubtfulWriteWarnings = []string{
-	partialReadWarning, nothingReplacedWarning, mayOverwriteWarning, shortReadWarning, shortRetryWarning, keptTotalWarning, restartedWarning,
+	partialReadWarning, nothingReplacedWarning, mayOverwriteWarning, shortReadWarning, shortRetryWarning,
 }
