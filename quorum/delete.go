@@ -58,7 +58,9 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 	if w.Update == nil {
 		w.Context, result.NotFound = read.Object.Context(), !mustWrite
 	} else {
-		if read.Session != SessionLapsed {
+		if p.needsReadContext() {
+			w.Update = withReadContext(w.Update, read.Object)
+		} else if read.Session != SessionLapsed {
 			w.Update.Context = r.Session
 		}
 		value, err := crdt.Read(r.DataType, read.Object, now)

@@ -187,16 +187,17 @@ func TestUpdateAsksForARead(t *testing.T) {
 	s, k := openForUpdates(t), key("k")
 	base := updateElsewhere(t, 1, setOperation(t, `{"add_all":["a","b","c"]}`))
 	ahead := setOperation(t, `{"remove":"a"}`)
-	ahead.Context, ahead.HasContext = base.Clock, true
+	ahead.Context, ahead.HasContext, ahead.Survey.Reach = base.Clock, true, crdt.SomeOperations
 	wantUpdateError(t, s, k, ahead, nil, ErrReadFirst)
 	wantUpdateError(t, s, k, setOperation(t, `{"remove":"b"}`), nil, ErrReadFirst)
 	if o := mustGet(t, s, k); !o.Missing() {
 		t.Fatalf("a rejected update has stored %v", o)
 	}
-	wantUpdateError(t, s, k, ahead, &vclock.Object{}, nil) // The read has failed, so the removal is deferred.
+	wantUpdateError(t, s, k, ahead, &vclock.Object{}, crdt.ErrBehind) // The read and the survey have failed.
 	wantUpdateError(t, s, k, setOperation(t, `{"remove":"x"}`), &base, crdt.ErrNotPresent)
-	wantTypedValue(t, s, k, `["b","c"]`) // The base of the rejected update stays.
+	wantTypedValue(t, s, k, `["a","b","c"]`) // The base of the rejected update stays.
 	wantUpdateError(t, s, k, setOperation(t, `{"remove":"b"}`), &base, nil)
+	wantUpdateError(t, s, k, ahead, nil, nil)
 	wantTypedValue(t, s, k, `["c"]`)
 }
 
@@ -205,7 +206,10 @@ func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
 	expired := increment(5, 1)
 	expired.Expiry = time.Now().Add(-time.Hour).UnixMilli()
 	mustUpdate(t, s, k, expired)
-	wantUpdateError(t, s, k, increment(1, 2), nil, ErrReadFirst)
+	_, err := submitUpdate(t, s, k, increment(1, 2), nil)
+	if _, asksForSurvey := errors.AsType[*crdt.SurveyFirstError](err); !asksForSurvey {
+		t.Fatalf("the update of an expired value has returned %v", err)
+	}
 	// The other replica has continued the value before it expired.
 	before := time.Now().Add(-2 * time.Hour)
 	renewal := increment(10, 3)
@@ -218,7 +222,9 @@ func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
 	mustMerge(t, other, k, mustGet(t, s, k))
 	wantUpdateError(t, s, k, increment(1, 2), &extended.Object, nil)
 	wantTypedValue(t, s, k, "16")
-	wantUpdateError(t, other, k, increment(1, 2), &vclock.Object{}, nil)
+	surveyed := increment(1, 2)
+	surveyed.Survey.Reach = crdt.SomeOperations
+	wantUpdateError(t, other, k, surveyed, &vclock.Object{}, nil)
 	wantTypedValue(t, other, k, "1")
 }
 

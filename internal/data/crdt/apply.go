@@ -39,7 +39,7 @@ func (u *Update) ShouldReadFirst(o vclock.Object) bool {
 
 // isContextAhead reports whether the update removes operations that the object lacks.
 func (u *Update) isContextAhead(o vclock.Object) bool {
-	return u.HasContext && len(u.removals) > 0 && !o.Clock.Descends(u.Context.Unmarked())
+	return u.isLimitedByContext() && !o.Clock.Descends(u.Context.Unmarked())
 }
 
 // Apply returns the record after the update, which has one sibling besides the dormant ones. If the request has been applied
@@ -93,7 +93,7 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 // store applies the update to s, the join of the record's value, and returns the record with the result.
 func (s *state) store(record vclock.Record, u *Update, r Replica, dormant dormantStates, expiry int64) (vclock.Record, error) {
 	var copies map[vclock.Dot]bool
-	if u.HasContext && len(u.removals) > 0 { // This comes first, because the ledger lacks the dots that the clock gains below.
+	if u.isLimitedByContext() { // This comes first, because the ledger lacks the dots that the clock gains below.
 		copies = s.removableCopies(u.Context, s.ledger)
 	}
 

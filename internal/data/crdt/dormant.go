@@ -59,7 +59,7 @@ func findDormant(u *Update, o vclock.Object, now time.Time) dormantStates {
 // splitDeleted separates the states of which the update removes every operation. Nothing of those can return.
 func (d dormantStates) splitDeleted(u *Update) (deleted, kept dormantStates) {
 	for _, dormant := range d {
-		coversState := !u.HasContext || u.Context.Descends(dormant.state.clock)
+		coversState := !u.isLimitedByContext() || u.Context.Descends(dormant.state.clock)
 		if u.IsDelete() && coversState {
 			deleted = append(deleted, dormant)
 		} else {
@@ -124,7 +124,7 @@ func (d dormantStates) deferRemovals(u *Update, s *state, now int64) error {
 	var added []deferredRemoval
 	for _, dormant := range d {
 		context := dormant.state.clock
-		if u.HasContext {
+		if u.isLimitedByContext() {
 			context = u.Context.Unmarked()
 		}
 

@@ -48,6 +48,10 @@ type option func(*Update)
 
 func withContext(c vclock.Clock) option { return func(u *Update) { u.Context, u.HasContext = c, true } }
 
+func withReadContext(c vclock.Clock) option {
+	return func(u *Update) { u.Context, u.HasReadContext = c, true }
+}
+
 func withID(n int) option { return func(u *Update) { u.RequestID = requestID(n) } }
 
 func withExpiry(after time.Duration) option {

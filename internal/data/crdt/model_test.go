@@ -37,6 +37,7 @@ type model struct {
 	forgetful bool  // days pass, so that the ledgers lose their entries
 	expiring  bool  // each update renews the value for an hour, and such times pass
 	steady    bool  // no client deletes the value, clears its expiry time or retries
+	isReaping bool  // the next delete must remove everything
 	replicas  []*testReplica
 	requests  []*oracleRequest
 	contexts  []vclock.Clock  // every clock that a client could have read
@@ -162,9 +163,16 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 		}
 		withContext(a.context)(u)
 	}
+
+	// The oracle does not know which totals a replica cannot split.
+	if !hasContext && m.typ != HLL && !m.forgetful && !m.isReaping && m.expiryRNG.IntN(2) == 0 {
+		a.context = pickRecent(m.expiryRNG, m.contexts)
+		withReadContext(a.context)(u)
+		m.events["read context"]++
+	}
 	m.record("request", "replica %d, request %d, %s, context %t %v", i, slices.Index(m.requests, r), r.body, hasContext, a.context)
 	known := slices.ContainsFunc(r.attempts, func(a *oracleAttempt) bool { return before.Covers(a.dot) })
-	lacksItem := !hasContext && m.lacksItem(before, r, seenAttempts)
+	lacksItem := !hasContext && !u.HasReadContext && m.lacksItem(before, r, seenAttempts)
 	applied, err := replica.applyUpdate(u)
 	switch {
 	case known && !applied && err == nil:
@@ -311,7 +319,9 @@ func (m *model) deleteAndReap() {
 		return
 	}
 	m.converge()
+	m.isReaping = true
 	m.send(m.rng.IntN(modelOwners), m.newRequest(true), false)
+	m.isReaping = false
 	m.converge()
 	if m.replicas[0].record.Object.Lives(m.replicas[0].now, false) {
 		m.fail("a delete that has seen everything has left a live sibling")
@@ -443,7 +453,7 @@ func TestReplicasShowTheOperationsThatTheirClocksCover(t *testing.T) {
 			}
 		})
 	}
-	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "behind", "reaped context", "not present", "restart", "handoff", "reap", "copy removed",
+	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "behind", "reaped context", "read context", "not present", "restart", "handoff", "reap", "copy removed",
 		"old context", "expiry kept")
 }
 

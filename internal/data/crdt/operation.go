@@ -106,7 +106,10 @@ type Update struct {
 	// removals must find (see RequiresRead).
 	Context    vclock.Clock
 	HasContext bool
-	Precision  int // the highest precision that a sketch may have, or 0 for DefaultPrecision
+	// HasReadContext is set instead of HasContext if Context is what the receiving node has read for the client. A late copy
+	// of the update then spares the operations that have followed it.
+	HasReadContext bool
+	Precision      int // the highest precision that a sketch may have, or 0 for DefaultPrecision
 
 	RequestID vclock.RequestID // zero if the request is never retried
 	Retry     bool             // the request is known to be a retry
@@ -118,6 +121,11 @@ type Update struct {
 // RequiresRead reports whether the update has a removal without a context. Such an update removes what the replica
 // has, so the replica must first catch up with the other replicas.
 func (u *Update) RequiresRead() bool { return len(u.removals) > 0 && !u.HasContext }
+
+// isLimitedByContext reports whether the update has removals that affect only what Context covers.
+func (u *Update) isLimitedByContext() bool {
+	return len(u.removals) > 0 && (u.HasContext || u.HasReadContext)
+}
 
 // Size estimates the memory of the update in bytes.
 func (u *Update) Size() int64 {

@@ -113,15 +113,15 @@ func (s *state) applyDeferred() {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
 }
 
-// applyRemovals applies the removals of an update. Without a context, they remove everything that the state has, and the
-// item of a removal must exist. A context also covers the given copies.
+// applyRemovals applies the removals of an update. Without any context, they remove everything that the state has. Without
+// a context from the client, the item of a removal must exist. A context also covers the given copies.
 func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool) error {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
 	if len(u.removals) == 0 {
 		return nil
 	}
 	context := s.clock
-	if u.HasContext {
+	if u.isLimitedByContext() {
 		context = u.Context.Unmarked()
 	}
 	r := remover{state: s, copies: copies}
@@ -130,6 +130,12 @@ func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool) error {
 		if !existed && removal.mustExist && !u.HasContext {
 			return newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
 				"a remove with the context of a read succeeds in that case", removal.path.describe())
+		}
+
+		// A client that has sent no context accepts that concurrent operations are removed too.
+		if r.keepsTotal && !u.HasContext {
+			r.keepsTotal = false
+			r.removeCovered(removal.path, s.clock)
 		}
 		if r.keepsTotal {
 			return oldContextError(removal.path)

@@ -42,3 +42,26 @@ func TestDeleteOfASketchIsRefusedAfterAnotherUpdate(t *testing.T) {
 	r.apply(deleteKey, withContext(r.clock()))
 	r.wantValue(missing)
 }
+
+func TestReadContextSparesLaterOperationsButNoOldTotal(t *testing.T) {
+	for _, tc := range []struct {
+		typ             Type
+		operation, want string
+		later           int
+	}{
+		{Set, `{"add":"a"}`, `["a"]`, 1},
+		{Counter, `1`, `2`, 2},
+		{Counter, `1`, missing, ledgerOperations + 1},
+		{HLL, `{"add":"a"}`, missing, 1},
+	} {
+		r := newReplica(t, tc.typ, 1)
+		r.apply(tc.operation)
+		read := withReadContext(r.clock())
+		for range tc.later {
+			r.apply(tc.operation)
+		}
+
+		r.apply(deleteKey, read)
+		r.wantValue(tc.want)
+	}
+}

@@ -15,6 +15,10 @@ import (
 //
 //	update    type precision attempt has-context forward    -> result (wire_result.go)
 
+// readContextMark is the content type of that put if the update has HasReadContext. The PreviousRelease ignores the
+// content type, and takes the context for the dots of a session.
+const readContextMark = "read"
+
 // encodeUpdate encodes a put that has an Update for the node that will coordinate it.
 func encodeUpdate(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [][]byte) {
 	u := p.Update
@@ -22,6 +26,9 @@ func encodeUpdate(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [
 		Key: p.Key, Context: u.Context, RequestID: p.RequestID, Deleted: u.IsDelete(), Value: u.Source(),
 		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Zone: p.Zone, IsRepeat: p.IsRepeat,
 		WantedW: p.WantedW, Options: p.Options,
+	}
+	if u.HasReadContext {
+		put.ContentType = readContextMark
 	}
 	b := binary.AppendUvarint([]byte{byte(u.Type()), byte(u.Precision)}, uint64(min(p.Attempt, maxInt)))
 	payload, tail = encodeForward(&put, asFallback)
@@ -47,7 +54,8 @@ func decodeUpdate(b []byte, budget time.Duration) (p quorum.PutRequest, asFallba
 	} else if u.Operation, _, err = crdt.ParseOperation(t, p.Value); err != nil {
 		return p, false, fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	u.Context = p.Context
+	u.Context, u.HasReadContext = p.Context, p.ContentType == readContextMark
+	p.ContentType = ""
 	p.Update, p.Attempt, p.Context, p.Deleted, p.Value = u, attempt, nil, false, nil
 	return p, asFallback, nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
 
@@ -116,6 +117,16 @@ func TestOldTombstonesAreExplained(t *testing.T) {
 	for _, cause := range []string{"has not reached these tombstones", "Idempotency-Key", "cartwheel delete"} {
 		if len(s.Waits) != 1 || !strings.Contains(s.Waits[0], cause) {
 			t.Errorf("%q lacks %q", s.Waits, cause)
+		}
+	}
+}
+
+func TestDataTypeIsNeverDroppedWithoutARound(t *testing.T) {
+	b := Bucket{MaxTTL: time.Hour}
+	for contentType, isDropped := range map[string]bool{"text/plain": true, crdt.Set.ContentType(): false} {
+		o := vclock.Object{Siblings: []vclock.Sibling{{ContentType: contentType, Expiry: day}}}
+		if at := b.ttlDropTime(o); (at != never) != isDropped {
+			t.Errorf("%s is dropped at %d", contentType, at)
 		}
 	}
 }

@@ -159,6 +159,10 @@
 // add that two nodes have applied may outlive a removal that saw only one of its dots. A node
 // that starts on an old snapshot and applies an operation may bring back the reaped value of that key.
 //
+// At the end of a [Mixed] history, a random network partition outlasts the ttl of several sets, which clients renew
+// and update on both sides (renewals.go). A set must keep every acknowledged add since the last gap between its
+// renewals, nothing from before such a gap, and nothing that a client has removed. These checks have no exceptions.
+//
 // # Linearizable keys
 //
 // Unless the [Workload] is Ordinary, four more clients use the keys of a consistent bucket type

@@ -202,6 +202,7 @@ type TypedStats struct {
 	Unwritten    int // operations for which every attempt was reported as not written
 	Retries      int // attempts after the first
 	Duplicates   int // extra dots of increments in the final ledgers, which had to be cancelled
+	Renewed      int // adds that only a renewal has kept alive, in checkRenewals
 }
 
 func (s *TypedStats) add(t TypedStats) {
@@ -210,11 +211,12 @@ func (s *TypedStats) add(t TypedStats) {
 	s.Unwritten += t.Unwritten
 	s.Retries += t.Retries
 	s.Duplicates += t.Duplicates
+	s.Renewed += t.Renewed
 }
 
 func (s TypedStats) String() string {
-	return fmt.Sprintf("%d typed operations (%d acknowledged, %d not written, %d retries, %d duplicates cancelled)",
-		s.Operations, s.Acknowledged, s.Unwritten, s.Retries, s.Duplicates)
+	return fmt.Sprintf("%d typed operations (%d acknowledged, %d not written, %d retries, %d duplicates cancelled, %d kept by renewals)",
+		s.Operations, s.Acknowledged, s.Unwritten, s.Retries, s.Duplicates, s.Renewed)
 }
 
 // typedStats returns the statistics of all typed keys. The clients must have stopped.

@@ -224,6 +224,9 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		rng := rand.New(rand.NewPCG(seed, 63))
 		r.out.Woken, r.out.ForwardedLate = c.checkLateAttempts(rng, rng.IntN(3) > 0)
 	}
+	if workload == Mixed && p.dataTypes && !t.Failed() {
+		r.out.Typed.Renewed = c.checkRenewals(rand.New(rand.NewPCG(seed, 151)))
+	}
 	if p.isReplicationHistory() {
 		r.out.Replication.countRequests(h, &c.rings)
 		r.out.Replication.countLocalScans(r)

@@ -58,10 +58,9 @@ func TestSecondCopyOfARemoveNeedsAContext(t *testing.T) {
 	}
 }
 
-func TestTotalSurvivesADeleteUntilTheWritersStop(t *testing.T) {
+func TestDeleteBesideAConcurrentUpdateKeepsOnlyASketch(t *testing.T) {
 	longtest.Heavy(t)
 
-	// The map has one counter more than a key remembers as removed.
 	var fields []string
 	for i := range 1025 {
 		fields = append(fields, fmt.Sprintf(`"%04d_counter":1000`, i))
@@ -69,7 +68,7 @@ func TestTotalSurvivesADeleteUntilTheWritersStop(t *testing.T) {
 
 	cases := map[string]struct{ first, concurrent, kept string }{
 		"hlls": {`{"add_all":["a","b"]}`, `{"add":"c"}`, "3"},
-		"maps": {`{"update":{` + strings.Join(fields, ",") + `}}`, `{"update":{"0000_counter":1}}`, `{"0000_counter":1001}`},
+		"maps": {`{"update":{` + strings.Join(fields, ",") + `}}`, `{"update":{"0000_counter":1}}`, `{"0000_counter":1}`},
 	}
 	for bucketType, test := range longtest.SampleByName(t, cases, "hlls") {
 		runOnFiveNodes(t, bucketType, func(_ *testing.T, c *stagedCluster) {

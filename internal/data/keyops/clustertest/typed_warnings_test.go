@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,8 +10,6 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
-
-const restartedWarning = "started it again"
 
 // wantWarning sends a write that must succeed with a warning that contains want, or with no warning if want is empty.
 func (c call) wantWarning(m *nodetest.Node, want string, headers ...string) {
@@ -34,60 +33,64 @@ func contextOf(m *nodetest.Node, path string) string {
 	return m.Want(200, "GET", objectPath(path), "").Header.Get("X-Riak-Vclock")
 }
 
-// The set's lifetime is much longer than the partition. Only the lifetime that remains when the partition begins matters.
-func TestExpiryDuringAPartitionLosesARenewal(t *testing.T) {
+func TestRenewalOnOneSideOfAPartitionKeepsAllUpdates(t *testing.T) {
 	longtest.Heavy(t)
 	add := func(element, ttl string) call {
 		return call{"POST", setKey + "?ttl=" + ttl, fmt.Sprintf(`{"add":%q}`, element)}
 	}
 
-	cases := map[string]struct {
-		remaining     string
-		smallSideNode int
-		warning, want string
-	}{
-		"at the owner":  {"40s", 0, restartedWarning, `["large","small"]`},
-		"forwarded":     {"40s", 1, restartedWarning, `["large","small"]`},
-		"renewed early": {"30m", 1, "", `["large","old","small"]`},
+	// The numbers are indices into the preference list. The first and the last node form the small side.
+	cases := map[string]struct{ renewer, restarter int }{
+		"renewed on the large side": {2, 0},
+		"forwarded":                 {2, 4},
+		"renewed on the small side": {0, 2},
 	}
 	for name, test := range longtest.SampleByName(t, cases, "forwarded") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			add("old", test.remaining+"&w=all").wantWarning(c.other, "")
+			renewer, restarter := c.nodes[test.renewer], c.nodes[test.restarter]
+			add("old", "40s&w=all").wantWarning(c.other, "")
 			expiry := time.Now().Add(40 * time.Second)
 
-			smallSide := []*nodetest.Node{c.owners[0], c.forwarder}
-			c.CutApart(smallSide, c.nodes[1:4])
-			add("large", "1h").wantWarning(c.other, "")
+			c.CutApart([]*nodetest.Node{c.nodes[0], c.nodes[4]}, c.nodes[1:4])
+			add("renewal", "30s").wantWarning(renewer, "")
+			call{"POST", setKey, `{"add":"early"}`}.wantWarning(restarter, "")
+			time.Sleep(10 * time.Second)
+			add("renewal", "1m").wantWarning(renewer, "")
 
 			time.Sleep(time.Until(expiry))
-			c.wantValues(c.other, setKey, `["large","old"]`)
-			add("small", "1h").wantWarning(smallSide[test.smallSideNode], test.warning)
+			add("renewal", "1h").wantWarning(renewer, "")
+			add("late", "1h").wantWarning(restarter, "")
+			c.wantValues(restarter, setKey, `["late"]`)
 
-			c.wantAfterRepair(setKey, test.want)
+			c.wantAfterRepair(setKey, `["early","late","old","renewal"]`)
 		})
 	}
 }
 
-func TestRestartAfterAMajorityReadDoesNotWarn(t *testing.T) {
-	longtest.LeaveToCheck(t, "it is slow and only rules out a needless warning")
+func TestExpiryAddsNoActorsWhileAtMostOneMemberIsMissing(t *testing.T) {
 	longtest.Heavy(t)
 	restartAt := func(nodes []*nodetest.Node) {
+		var sizes []int
 		for _, m := range nodes {
 			for range 2 {
-				call{"POST", counterKey + "?ttl=1s", "1"}.wantWarning(m, "")
-				time.Sleep(time.Second)
+				call{"POST", counterKey + "?ttl=2s", "1"}.wantWarning(m, "")
+				sizes = append(sizes, len(contextOf(m, counterKey)))
+				time.Sleep(2 * time.Second)
 			}
+		}
+		if slices.Max(sizes) != slices.Min(sizes) {
+			nodes[0].Env.T.Errorf("the contexts have the lengths %v", sizes)
 		}
 	}
 
 	runOnFiveNodes(t, "one zone", func(_ *testing.T, c *stagedCluster) {
 		restartAt(c.nodes)
 
-		c.CutApart(c.nodes[:1], c.nodes[1:])
-		restartAt(c.nodes[1:])
+		c.CutApart(c.nodes[4:], c.nodes[:4])
+		restartAt(c.nodes[:4])
 	})
 	t.Run("two zones", func(t *testing.T) {
-		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartDataCentres([]string{"a", "b"})) })
+		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartDataCentres([]string{"a", "b"})[:1]) })
 	})
 	t.Run("one node", func(t *testing.T) {
 		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartCluster(1)) })
