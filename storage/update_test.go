@@ -206,7 +206,7 @@ func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
 	expired := increment(5, 1)
 	expired.Expiry = time.Now().Add(-time.Hour).UnixMilli()
 	mustUpdate(t, s, k, expired)
-	_, err := submitUpdate(t, s, k, increment(1, 2), nil)
+	_, err := submitUpdate(t, s, k, increment(1, 2), &vclock.Object{})
 	if _, asksForSurvey := errors.AsType[*crdt.SurveyFirstError](err); !asksForSurvey {
 		t.Fatalf("the update of an expired value has returned %v", err)
 	}
@@ -253,7 +253,7 @@ func TestFullDiskAcceptsOnlyTypedDeletesAndRetries(t *testing.T) {
 		disk.size.Store(16 * mib)
 		s = disk.open(disk.config())
 		fillUp(t, s, 0, blindWrite(strings.Repeat("v", 20_000)))
-		_, err := submitUpdate(t, s, k, increment(1, 2), nil)
+		_, err := submitUpdate(t, s, k, increment(1, 2), &vclock.Object{})
 		wantNoSpace(t, "an increment", err)
 		mustUpdate(t, s, k, increment(5, 1))
 		wantTypedValue(t, s, k, "5")
