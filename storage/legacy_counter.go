@@ -18,13 +18,13 @@ func (s *Store) cancelLegacyCounter(b *batch, r *batchRecord, o *op, after vcloc
 	}
 
 	// A context names increments, but only a state has their amounts. A full disk has no room for
-	// that state, so the read would be useless.
+	// that state and must still accept deletes, so its tombstone defers that part of the removal.
 	isBehind := !counter.Clock.Descends(o.write.Context.Unmarked())
 	if isBehind && o.base == nil && !b.readOnly {
 		return after, ErrReadFirst
 	}
 
-	tombstone, err := crdt.CancelLegacyCounter(counter, &o.write)
+	tombstone, err := crdt.CancelLegacyCounter(counter, &o.write, b.readOnly)
 	if err != nil {
 		return after, err
 	}

@@ -49,7 +49,7 @@ func findDormant(u *Update, o vclock.Object, now time.Time) dormantStates {
 		}
 
 		s, err := decodeSibling(sibling, u.typ, allSections)
-		if isOwnState := err == nil && s.clock.Covers(sibling.Dot); isOwnState {
+		if isPlainValue := err != nil || !s.clock.Covers(sibling.Dot); !isPlainValue {
 			dormant = append(dormant, dormantState{*sibling, s})
 		}
 	}
@@ -145,9 +145,6 @@ func (d dormantStates) deferRemovals(u *Update, s *state, now int64) error {
 		s.addCancellations(r.cancellations)
 	}
 
-	if len(added) > 0 {
-		sortBy(added, compareDeferred)
-		s.deferred = withoutSubsumed(union(s.deferred, added, compareDeferred))
-	}
+	s.addDeferred(added)
 	return nil
 }

@@ -24,6 +24,8 @@ type testReplica struct {
 	now      time.Time
 	maxBytes int64
 	reach    Reach // of its surveys, which merge nothing
+
+	isDiskFull bool
 }
 
 func newReplica(t testing.TB, typ Type, run uint64) *testReplica {

@@ -32,9 +32,12 @@ func LegacyCounter(o vclock.Object) (counter vclock.Object, ok bool) {
 // CancelLegacyCounter returns the second tombstone for the plain delete del, given the result of
 // [LegacyCounter] before that delete. The tombstone replaces no sibling. After an error, the delete
 // must not be stored, because it would keep the total.
-func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write, error) {
+//
+// A full disk has no room for the states that the replica lacks, and must still accept deletes. With
+// isDiskFull, that part of the removal is therefore deferred instead of refused.
+func CancelLegacyCounter(counter vclock.Object, del *vclock.Write, isDiskFull bool) (vclock.Write, error) {
 	context := del.Context.Unmarked()
-	if !counter.Clock.Descends(context) {
+	if !counter.Clock.Descends(context) && !isDiskFull {
 		return vclock.Write{}, errContextAhead
 	}
 
@@ -42,7 +45,17 @@ func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write
 	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil); err != nil {
 		return vclock.Write{}, err
 	}
-	s.pruneCancellations(vclock.Actor{}, del.Time.Wall().UnixMilli())
+
+	now := del.Time.Wall().UnixMilli()
+	s.pruneCancellations(vclock.Actor{}, now)
+
+	var missing []deferredRemoval
+	for _, dot := range context {
+		if !counter.Clock.Covers(dot) {
+			missing = append(missing, deferredRemoval{through: dot, time: now})
+		}
+	}
+	s.addDeferred(missing)
 
 	// The operations that the context does not cover stay in their own siblings.
 	s.clock = context

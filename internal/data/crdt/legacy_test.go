@@ -23,7 +23,7 @@ func (r *testReplica) tryDeleteLegacy(context vclock.Clock) error {
 	}
 
 	del := vclock.Write{Deleted: true, Context: context, Time: r.record.Object.LatestTime() + 1}
-	tombstone, err := CancelLegacyCounter(counter, &del)
+	tombstone, err := CancelLegacyCounter(counter, &del, r.isDiskFull)
 	if err != nil {
 		return err
 	}
@@ -66,6 +66,13 @@ func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
 			a.t.Errorf("the delete has returned %v", err)
 		}
 		wantMerged(a, b, `1100`)
+	})
+	start("the context is ahead of a full disk", func(a, b *testReplica, _ vclock.Clock) {
+		a.apply(`100`)
+		b.isDiskFull = true
+		b.deleteLegacy(a.clock())
+		a.apply(`1`)
+		wantMerged(a, b, `1`)
 	})
 	start("an increment has two copies", func(a, b *testReplica, _ vclock.Clock) {
 		a.apply(`5`, withID(1))

@@ -8,9 +8,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// deferredRemoval is the part of a removal that concerns operations of one actor which the state does not include, because
-// they are dormant. Earlier releases also stored one for operations that the replica had not received. It removes what that
-// actor wrote inside path, up to the operation through, and stays until the state includes that operation.
+// deferredRemoval is the part of a removal that concerns operations of one actor which the state does not include. It removes
+// what that actor wrote inside path, up to the operation through, and stays until the state includes that operation. Such
+// operations are dormant, or did not fit on a full disk (legacy.go), or had not reached a replica of an earlier release.
 type deferredRemoval struct {
 	path    path
 	through vclock.Dot
@@ -28,6 +28,14 @@ func withoutSubsumed(list []deferredRemoval) []deferredRemoval {
 	return slices.CompactFunc(list, func(a, b deferredRemoval) bool {
 		return a.through.Actor == b.through.Actor && bytes.Equal(a.path, b.path)
 	})
+}
+
+// addDeferred adds an unsorted list of deferred removals to the state.
+func (s *state) addDeferred(list []deferredRemoval) {
+	if len(list) > 0 {
+		sortBy(list, compareDeferred)
+		s.deferred = withoutSubsumed(union(s.deferred, list, compareDeferred))
+	}
 }
 
 // remover applies a series of removals to a state. It only marks the removed entries until finish is called, so that

@@ -190,11 +190,12 @@ func expiryCutoff(o vclock.Object, now int64) int64 {
 
 // lifeStart returns the time since which the value in a sibling has existed.
 func lifeStart(sibling *vclock.Sibling) vclock.Time {
-	s, err := decodeSibling(sibling, TypeOfContent(sibling.ContentType), 0)
-	if err != nil {
-		return sibling.Time // The sibling is a plain value.
+	if t := TypeOfContent(sibling.ContentType); t != None {
+		if s, err := decodeSibling(sibling, t, 0); err == nil {
+			return s.since
+		}
 	}
-	return s.since
+	return sibling.Time // The sibling is a plain value.
 }
 
 // Exists reports whether the key has a value. A set or map that has been emptied exists until the key is deleted.

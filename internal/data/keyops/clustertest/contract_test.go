@@ -94,6 +94,9 @@ func (c *stagedCluster) forwardDuring(fault func(), write call) (status func() i
 	if _, context := c.read(c.forwarder, write.path); write.method != "POST" {
 		headers = append(headers, "X-Cartwheel-Context", context)
 	}
+	if strings.Contains(write.body, `"remove"`) {
+		write.path += "?r=1" // With this quorum, only the storing node reads before a removal.
+	}
 	hearOwners(c.forwarder)
 	putsBefore := c.owners[0].Store.Stats().Puts
 	fault()
