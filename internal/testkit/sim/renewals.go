@@ -39,7 +39,7 @@ func (c *Cluster) checkRenewals(rng *rand.Rand) (kept int) {
 	if len(machines) < 2 {
 		return 0
 	}
-	c.resetClocks()
+	c.resetUnopposedClock()
 
 	rng.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	split := 1 + rng.IntN(len(machines)-1)
