@@ -56,6 +56,7 @@ type Cluster struct {
 	// hasStoppedUnsynced is set once a node with durability=os has stopped with a failed store. At its next start, such
 	// a node must assume that it has lost writes.
 	hasStoppedUnsynced atomic.Bool
+	wasRolledBack      atomic.Bool // a member has been restored from a snapshot, whose ring may have no other member
 	hasUnopposedClock  atomic.Bool // a wrong clock has been no minority; stays set, because its timestamps remain in the stores
 	powerCuts          atomic.Int64
 	replicaLog         atomic.Pointer[replicaLog] // nil until startReplicaLog

@@ -182,6 +182,7 @@ func (r *recovery) keepSnapshot() snapshot {
 // restoreSnapshot replaces the data directory of a stopped member with a copy of its snapshot.
 func (r *recovery) restoreSnapshot(s snapshot) {
 	r.mirrors.recordLoss()
+	r.c.wasRolledBack.Store(true)
 	dir := filepath.Join(r.c.dataRoot, r.newName("restored"))
 	err := os.CopyFS(dir, os.DirFS(s.dir))
 	if err == nil {

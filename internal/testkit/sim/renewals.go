@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -145,7 +146,7 @@ func (s *renewedSet) send(via int, r *renewal, body string, read vclock.Clock, t
 	s.renewals = append(s.renewals, r)
 
 	request := quorum.PutRequest{
-		Key: s.key, Expiry: r.expiry.UnixMilli(), RequestID: r.id, Attempt: 1, Options: s.options,
+		Key: s.key, Expiry: s.c.onNodeClocks(r.expiry).UnixMilli(), RequestID: r.id, Attempt: 1, Options: s.options,
 		Update: &crdt.Update{Operation: operation, Context: read.Unmarked(), HasContext: read != nil},
 	}
 	isAcked := s.c.callCoordinator(via, func(c *quorum.Coordinator) error {
@@ -159,17 +160,21 @@ func (s *renewedSet) send(via int, r *renewal, body string, read vclock.Clock, t
 
 // elementsOf returns the sorted elements of the set in o.
 func (s *renewedSet) elementsOf(o vclock.Object) (elements []string) {
-	value, err := newTypedRead(crdt.Set, o, read{})
-	if err != nil {
-		s.c.t.Errorf("key %s: %v", s.key.Key, err)
-		return nil
+	value, err := crdt.Read(crdt.Set, o, s.c.onNodeClocks(time.Now()))
+	if err == nil && value.Exists() {
+		err = json.Unmarshal(value.AppendJSON(nil), &elements)
+	}
+	if err != nil || o.Conflicts() > 0 {
+		s.c.t.Errorf("key %s: %d siblings share a dot, and the error is %v", s.key.Key, o.Conflicts(), err)
 	}
 
-	for i := range value.counts {
-		elements = append(elements, i.name)
-	}
 	slices.Sort(elements)
 	return elements
+}
+
+// onNodeClocks returns what the right clocks show at t. They have all leapt ahead if the history has waited for reaping.
+func (c *Cluster) onNodeClocks(t time.Time) time.Time {
+	return t.Add(time.Duration(c.machines[0].clock.leap.Load()))
 }
 
 // check waits until the owners agree, and compares their set with the requests.

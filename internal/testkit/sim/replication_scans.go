@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/feed"
@@ -62,6 +63,9 @@ const localCursorLife = 6
 // mayBeGone reports whether a 410 from the given machine has a cause.
 func (m *mirror) mayBeGone(via int, e *feed.GoneError) bool {
 	c, o := m.set.c, m.origin
+	if strings.Contains(e.Reason, "rolled back") {
+		return c.wasRolledBack.Load()
+	}
 	if e.Reason != "" {
 		return o.zone != "" && (o.zone != c.plan.zoneOf(via) || c.plan.scenario == scenarioReturn ||
 			c.observeRings().Version() >= o.ringVersion+localCursorLife)
