@@ -87,6 +87,12 @@ func (e *expirySearch) entries() storage.DueEntries {
 func (s *Service) runExpiryLog(ctx context.Context) {
 	searches := map[props.Scope]*expirySearch{}
 	for ctx.Err() == nil {
+		// An expiry leaves the index when it is logged, so one that a fast clock has logged would have no event in time.
+		if s.cfg.View().Clock.Confirm() != nil {
+			_ = timeutil.Sleep(ctx, time.Second) // The loop checks ctx.
+			continue
+		}
+
 		searches = s.searchesOfCurrentLogs(searches)
 		second := s.cfg.Now().Truncate(time.Second)
 		err := s.logExpiries(ctx, searches, second)

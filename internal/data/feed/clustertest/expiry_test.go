@@ -175,6 +175,38 @@ func TestAValueThatExpiresDuringAnOutageHasOneEvent(t *testing.T) {
 	})
 }
 
+// With one replica, no other owner can make up for an expiry that was logged too early.
+func TestAWrongClockDoesNotMoveTheEventOfAnExpiry(t *testing.T) {
+	for _, offset := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
+		t.Run(offset.String(), func(t *testing.T) {
+			longtest.Heavy(t)
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				clocks := nodetest.ClockOffsets{}
+				nodes := env.StartCluster(3, clocks.Attach)
+				env.AwaitInSync(nodes)
+				nodes[0].SetProps(http.StatusNoContent, "b", `{"changes":"1h","n_val":1}`)
+				expiry, keys := inSeconds(200), nodetest.NumberedKeys("k", 12)
+				for _, key := range keys {
+					nodes[0].PutExpiring(http.StatusNoContent, key, "1", expiry)
+				}
+
+				// The node starts with the wrong clock, and no member can correct it for a while.
+				nodes[0].Stop()
+				clocks.Set(offset, nodes[0])
+				env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host(), nodes[2].Host()})
+				env.Restart(nodes, 0)
+				time.Sleep(20 * time.Second)
+				env.Net.HealAll()
+				env.AwaitSettled(nodes...)
+
+				c := newFeedClient(nodes[0], "all")
+				defer c.close()
+				c.wantExpiryAt(expiry, keys...)
+			})
+		})
+	}
+}
+
 // The store moves about a thousand expiries in one step.
 func TestManyValuesExpireInOneSecond(t *testing.T) {
 	longtest.Heavy(t)
