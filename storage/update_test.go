@@ -228,6 +228,22 @@ func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
 	wantTypedValue(t, other, k, "1")
 }
 
+// By a slow clock, the merge would give the lasting increment an expiry time that has passed.
+func TestMergeSharesNoExpiryByAnUnconfirmedClock(t *testing.T) {
+	s, k := openForUpdates(t, func(cfg *Config) {
+		cfg.Now = func() time.Time { return time.Now().Add(-2 * time.Hour) }
+		cfg.CheckTime = func() error { return errors.New("unconfirmed") }
+	}), key("k")
+	expired := increment(5, 1)
+	expired.Expiry = time.Now().Add(-time.Hour).UnixMilli()
+
+	mustUpdate(t, s, k, expired)
+	mustMerge(t, s, k, updateElsewhere(t, 1, increment(1, 2)))
+	if !mustGet(t, s, k).Lives(time.Now(), false) {
+		t.Error("the increment without an expiry time has expired")
+	}
+}
+
 func TestUpdateLimits(t *testing.T) {
 	s, k := openForUpdates(t, func(c *Config) { c.MaxValueBytes = 1000 }), key("k")
 	wantUpdateError(t, s, k, setOperation(t, `{"add":"`+strings.Repeat("x", 1000)+`"}`), nil, crdt.ErrTooLarge)
