@@ -118,6 +118,10 @@ func TestUnconfirmedNodeRefusesWhatDependsOnTheTime(t *testing.T) {
 		m.Want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/expiring?w=1&r=1", "v", "If-None-Match", "*", "Content-Type", "text/plain")
 		m.Want(http.StatusServiceUnavailable, "POST", set+"?w=1", `{"add":"new"}`, "Content-Type", "application/json")
 
+		// A body without the expiring sibling would have a context that overwrites it.
+		stored := m.Want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/expiring?w=1&returnbody=true", "sibling", nodetest.AsText...)
+		nodetest.WantContains(t, stored, "The write was stored")
+
 		m.Want(http.StatusNoContent, "PUT", "/buckets/b/keys/lasting?w=1", "v", nodetest.AsText...)
 		m.Want(http.StatusOK, "GET", "/buckets/b/keys/lasting?r=1", "")
 

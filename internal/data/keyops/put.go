@@ -76,12 +76,17 @@ func (op *Op) putOnce(ctx context.Context, expiry int64) error {
 		op.noteExpiry(expiryOfPut(&put, got.Object, r.Object))
 		op.warnOfManySiblings()
 	}
-	if err == nil && op.ReturnBody {
-		r.View = op.view(r.Object, r.Receipt)
-		r.Notes += r.expiredNote()
-		r.Notes += r.mergeSiblings(op.Resolve)
+	if err != nil || !op.ReturnBody {
+		return err
 	}
-	return err
+	if op.checkTimeFor(r.Object) != nil {
+		return reject(Unavailable, "The write was stored, but "+cannotTellExpiry+"\n")
+	}
+
+	r.View = op.view(r.Object, r.Receipt)
+	r.Notes += r.expiredNote()
+	r.Notes += r.mergeSiblings(op.Resolve)
+	return nil
 }
 
 // skipSupersededPut handles the retry of a put whose value has since been replaced, given the result of its precheck. It

@@ -10,6 +10,10 @@ import (
 
 // A node whose time the other members have not confirmed serves only the operations that do not depend on the time.
 
+// cannotTellExpiry is why such a node does not return the result of a write to a key that has an expiring value.
+const cannotTellExpiry = "the other members have not confirmed this node's clock, so it cannot tell which values have expired; " +
+	"read the key at another node."
+
 func (op *Op) now() time.Time { return op.Config.Clock.Now() }
 
 // confirmTime returns an error if the time is unconfirmed, and the operation would use it whatever the key holds.

@@ -54,6 +54,8 @@ func (op *Op) showUpdated(t crdt.Type, behindSession bool) {
 	switch value, err := crdt.Read(t, r.Object, op.now()); {
 	case behindSession:
 		op.warn(noValue + "this node could not read the writes that the session has seen; read the key later or at another node.")
+	case op.checkTimeFor(r.Object) != nil:
+		op.warn(noValue + cannotTellExpiry)
 	case err != nil:
 		op.warn(noValue + "a concurrent write has stored a value of another type under the key.")
 	case !value.Exists():
