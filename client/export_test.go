@@ -37,3 +37,10 @@ func (c *Client) UseNetwork(resolver hostaddr.Lookup, dial hostaddr.DialFunc) {
 	c.names = newEndpointNames(c.endpoints.baseURLs, resolver, c.ownTransport.Proxy)
 	c.ownTransport.DialContext = c.names.dialer(dial)
 }
+
+// Suspend makes the lease older by d without advancing its timers, as a suspend of the machine does.
+func (l *Lease) Suspend(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.validUntil = l.validUntil.Add(-d)
+}

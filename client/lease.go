@@ -18,6 +18,9 @@ var (
 	ErrUnlocked = errors.New("client: the lock was released")
 )
 
+// suspendCheckInterval is how often a lease looks at the wall clock, because timers stop while the machine is suspended.
+const suspendCheckInterval = time.Second
+
 // Lease is a lock that [Client.Lock] has acquired. It is safe for concurrent use.
 //
 // A lease alone cannot exclude a holder that is paused, or whose request is delayed, until after the
@@ -44,8 +47,12 @@ type Lease struct {
 func startLease(ctx context.Context, claim *lockClaim) *Lease {
 	l := &Lease{token: claim.token, claim: claim, validUntil: claim.validUntil(), stopped: make(chan struct{})}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+
 	// The timer ends the lease on time even if a renewal hangs.
-	l.expiry = time.AfterFunc(time.Until(l.validUntil), l.endIfExpired)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expiry = time.AfterFunc(l.untilNextCheckLocked(), l.checkExpiry)
+
 	go l.keepRenewing()
 	return l
 }
@@ -59,7 +66,8 @@ func (l *Lease) Token() uint64 { return l.token }
 // Done returns a channel that is closed when the lease ends. Unless the lease is renewed, that happens
 // nine tenths of the ttl after the client began to send the latest successful write. The lock has not yet
 // expired by then, provided that most clocks of the nodes are right within the remaining tenth. If
-// another client changes the key, the channel is closed at the next renewal.
+// another client changes the key, the channel is closed at the next renewal. If the lease has run out while the
+// machine was suspended, the channel is closed within a second after the machine has resumed.
 func (l *Lease) Done() <-chan struct{} {
 	l.endIfExpired()
 	return l.ctx.Done()
@@ -112,6 +120,21 @@ func (l *Lease) endIfExpired() {
 	}
 }
 
+// checkExpiry ends the lease if its time is up, and otherwise sets the timer again.
+func (l *Lease) checkExpiry() {
+	l.endIfExpired()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() == nil {
+		l.expiry.Reset(l.untilNextCheckLocked())
+	}
+}
+
+func (l *Lease) untilNextCheckLocked() time.Duration {
+	return min(time.Until(l.validUntil), suspendCheckInterval)
+}
+
 // hasPassed reports whether t has passed on the monotonic clock or on the wall clock. The monotonic clock stops while the
 // machine is suspended, and the wall clock can be set back.
 func hasPassed(t time.Time) bool {
@@ -131,7 +154,7 @@ func (l *Lease) keepRenewing() {
 		case <-l.ctx.Done():
 			return
 		}
-		l.endIfExpired() // No timer notices that the machine was suspended.
+		l.endIfExpired() // After a suspend, this timer may be the first to fire.
 
 		// A renewal that hangs must leave time for another one, which goes to the next endpoint.
 		ctx, cancel := context.WithTimeout(l.ctx, l.claim.ttl/4)
@@ -152,5 +175,4 @@ func (l *Lease) recordRenewal(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewalErr, l.validUntil = err, l.claim.validUntil()
-	l.expiry.Reset(time.Until(l.validUntil))
 }

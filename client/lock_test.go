@@ -89,6 +89,24 @@ func TestLeaseEndsBeforeItExpires(t *testing.T) {
 	}
 }
 
+func TestLeaseEndsSoonAfterASuspend(t *testing.T) {
+	withRegister(t, func(t *testing.T, _ *registerNode, c *client.Client) {
+		lease := mustLock(t, c)
+		done := lease.Done()
+		time.Sleep(2500 * time.Millisecond)
+
+		lease.Suspend(leaseTTL)
+		resumed := time.Now()
+		select {
+		case <-done:
+		case <-time.After(leaseTTL):
+		}
+		if took := time.Since(resumed); took > time.Second {
+			t.Errorf("the holder has continued for %v after the suspend", took)
+		}
+	})
+}
+
 func TestLeaseLeavesAnotherHolderAlone(t *testing.T) {
 	for _, faults := range []string{"", "unknown unknown unknown unknown"} {
 		withRegister(t, func(t *testing.T, n *registerNode, c *client.Client) {
