@@ -26,7 +26,7 @@ const (
 
 // ErrUnconfirmed is the reason why a node refuses a request whose result depends on the time.
 var ErrUnconfirmed = errors.New("the request depends on the time, and the other members have not confirmed this node's clock; " +
-	"use another node, or start the other members and synchronize their clocks (docs/operate/clocks.md)")
+	"use another node, or start the other members and synchronize their clocks (docs/concepts/availability.md)")
 
 // Config connects a [Clock] to the node. All fields except Wall are required.
 type Config struct {
