@@ -8,7 +8,8 @@ import (
 	"cartwheel/storage"
 )
 
-// The buffer drops the group during each pause, so the watcher always continues from its last cursor.
+// The buffer drops the group during each pause, so the watcher always continues from its last cursor. Only two members have the keys,
+// because a group need not wait for the entries of a third, which would repeat events.
 func TestAWatcherThatIsTooSlowForAGroupProgresses(t *testing.T) {
 	for _, isListing := range []bool{false, true} {
 		runCluster(t, func(t *testing.T, c *testCluster) {
@@ -18,7 +19,7 @@ func TestAWatcherThatIsTooSlowForAGroupProgresses(t *testing.T) {
 			}
 			want := versions{}
 			for _, letter := range "abcdefghij" {
-				c.merge(storage.Merge{Key: c.storageKey(testScope.Bucket, string(letter)), Object: object(1, 50_000)})
+				c.merge(storage.Merge{Key: c.storageKey(testScope.Bucket, string(letter)), Object: object(1, 50_000)}, 0, 1)
 				want[string(letter)] = 1
 			}
 
