@@ -14,6 +14,10 @@ import (
 //
 // The hints are read before the owners. A hint that is delivered meanwhile is then found in one of the two places.
 
+// stragglerWait is how long a survey waits for the hints of a member that it can spare. Giving up on that member leaves
+// none to spare among the owners.
+const stragglerWait = 50 * time.Millisecond
+
 // spareMembers returns how many members may fail to reply although the survey finds every acknowledged update. Other updates
 // of the key probably have the same quorum w as this one, but a w above 2 is rare enough to be an exception.
 func spareMembers(w int) int { return min(max(w, 1), 2) - 1 }
@@ -43,15 +47,15 @@ func (p *putOp) survey(ctx context.Context) error {
 		return p.readBase(ctx, p.planRead(forUpdate))
 	}
 
-	hints := Read{Target: route.hintTarget(route.owners[0]), Owners: route.view.Owners(route.target)}
-	missing += len(others) - p.readMembers(ctx, &route, others, hints, len(others))
-
 	// Only a removal with a context gains from the last reply.
-	enough := len(owners)
-	if !p.request.Update.HasContext && missing < spare {
-		enough -= spare - missing
+	mayMiss := spare
+	if u := p.request.Update; u.HasContext || u.HasReadContext {
+		mayMiss = 0
 	}
-	missing += len(owners) - p.readMembers(ctx, &route, owners, Read{Target: route.target}, enough)
+
+	hints := Read{Target: route.hintTarget(route.owners[0]), Owners: route.view.Owners(route.target)}
+	missing += p.readMembers(ctx, &route, others, hints, mayMiss-missing, stragglerWait+route.view.LongestRoundTrip(others))
+	missing += p.readMembers(ctx, &route, owners, Read{Target: route.target}, mayMiss-missing, 0)
 
 	p.surveyed.Reach = surveyReach(missing, spare)
 	if ctx.Err() != nil {
@@ -77,9 +81,9 @@ func (r *route) membersToSurvey() (others, owners []int, missing int) {
 	return others, owners, missing
 }
 
-// readMembers sends the read to the members, and merges their objects into p.base until enough of them have replied.
-// It returns the number of replies, and deducts its time from the timeout of the put.
-func (p *putOp) readMembers(ctx context.Context, route *route, members []int, read Read, enough int) (replied int) {
+// readMembers sends the read to the members, merges their objects into p.base, and returns how many objects are missing.
+// Once at most mayMiss are missing, it waits only for the given patience. It deducts its time from the timeout of the put.
+func (p *putOp) readMembers(ctx context.Context, route *route, members []int, read Read, mayMiss int, patience time.Duration) (missing int) {
 	start := p.c.peers.now()
 	defer func() { p.request.Timeout -= p.c.peers.now() - start }()
 
@@ -99,18 +103,23 @@ func (p *putOp) readMembers(ctx context.Context, route *route, members []int, re
 	timeout := time.NewTimer(read.Budget)
 	defer timeout.Stop()
 
-	for pending := len(members); pending > 0 && replied < enough; pending-- {
+	missing = len(members)
+	for range members {
+		if missing <= mayMiss {
+			timeout.Reset(min(patience, start+read.Budget-p.c.peers.now()))
+		}
+
 		select {
 		case reply := <-replies:
 			if reply.Err == nil {
 				merged, _ = vclock.Merge(merged, reply.Object)
-				replied++
+				missing--
 			}
 		case <-timeout.C:
-			return replied
+			return missing
 		case <-ctx.Done():
-			return replied
+			return missing
 		}
 	}
-	return replied
+	return missing
 }

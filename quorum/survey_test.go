@@ -87,3 +87,49 @@ func TestContextThatNoMemberKnowsNeedsAllMembers(t *testing.T) {
 		nodes[0].mustUpdate(t, removal)
 	})
 }
+
+func TestOneSlowMemberDelaysASurveyOnlyBriefly(t *testing.T) {
+	for name, slow := range map[string]int{"an owner": 2, "a fallback node": 4} {
+		runWithOwners(t, name, func(t *testing.T, _ *testCluster, nodes []*testNode) {
+			nodes[0].mustUpdate(t, newRenewal(t, "old", time.Minute))
+			time.Sleep(time.Hour)
+
+			nodes[0].links[nodes[slow].index].delay = time.Second
+			start := time.Now()
+			nodes[0].mustUpdate(t, newRenewal(t, "new", time.Minute))
+
+			if took, o := time.Since(start), nodes[0].object(testKey); took > 100*time.Millisecond || len(o.Siblings) != 1 {
+				t.Errorf("the update has taken %v, and has left %d siblings", took, len(o.Siblings))
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// The key is reaped between the read of the receiving node and the update.
+func TestReadContextThatNoMemberKnowsIsAccepted(t *testing.T) {
+	runWithOwners(t, "reaped", func(t *testing.T, _ *testCluster, nodes []*testNode) {
+		r := newUpdateRequest(t, crdt.Set, `{"add":"a"}`)
+		r.Update = withReadContext(&crdt.Update{Operation: crdt.Delete(crdt.Set)}, seedSet(t))
+		nodes[0].mustUpdate(t, r)
+	})
+}
+
+// A fallback node has no dormant states, so it would accept the update, and the owners would merge its sibling.
+func TestFallbackNodeDoesNotBypassTheLimitOfDormantStates(t *testing.T) {
+	runCluster(t, 6, 3, func(t *testing.T, c *testCluster) {
+		nodes := c.preferenceList(testKey)
+		c.takeDown(nodes[4:]...)
+		for range 64 {
+			nodes[0].mustUpdate(t, newRenewal(t, "a", time.Minute))
+			time.Sleep(time.Hour)
+		}
+
+		r := newRenewal(t, "a", time.Minute)
+		r.Sloppy = true
+		err := nodes[0].update(r)
+		if siblings := len(nodes[0].object(testKey).Siblings); !hasReason(err, TooLarge) || siblings != 64 {
+			t.Errorf("the update has returned %v, and the key has %d siblings", err, siblings)
+		}
+	})
+}

@@ -33,8 +33,7 @@ type Replica struct {
 func (u *Update) ShouldReadFirst(o vclock.Object) bool {
 	_, isCoarse := u.CoarseMerge()
 	keepsExpiry := u.Expiry == 0 && !u.IsDelete() && slices.ContainsFunc(o.Siblings, willExpire)
-	isFreed := slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return isFreedState(&s) })
-	return isCoarse || u.RequiresRead() || u.isContextAhead(o) || isFreed || keepsExpiry
+	return isCoarse || u.RequiresRead() || u.isContextAhead(o) || hasFreedState(o) || keepsExpiry
 }
 
 // isContextAhead reports whether the update removes operations that the object lacks.
@@ -65,12 +64,13 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 		return record, false, nil
 	}
 
-	deleted, dormant := findDormant(u, before, r.Now).splitDeleted(u)
-	if err := u.Survey.check(len(dormant) > 0, u.isContextAhead(before), r.Now); err != nil {
+	existed := v.Exists()
+	deleted, dormant := findDormant(u.typ, before, u.Survey, r.Now).splitDeleted(u)
+	mayDiscard := len(dormant) > 0 && (!existed || isSurveyDue(before, r.Now))
+	if err := u.Survey.check(mayDiscard, u.isContextAhead(before), r.Now); err != nil {
 		return record, false, err
 	}
 
-	existed := v.Exists()
 	if startsLife := !existed && !u.IsDelete(); startsLife {
 		if err := dormant.checkRoom(r.MaxBytes); err != nil {
 			return record, false, err
@@ -97,17 +97,7 @@ func (s *state) store(record vclock.Record, u *Update, r Replica, dormant dorman
 		copies = s.removableCopies(u.Context, s.ledger)
 	}
 
-	// The object's clock also covers the siblings that have expired for good or were replaced by plain writes. Their entries
-	// count as removed from now on.
-	seen := record.Object.Clock.Unmarked()
-	s.clock = s.clock.Join(dormant.clockWithout(seen, s))
-
-	// A clock has no gaps, so the actor's next dot would cover its dormant operations.
-	if s.clock.Get(record.Actor) < seen.Get(record.Actor) {
-		record.Actor = vclock.Actor{}
-	}
-
-	after := record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)
+	after := s.supersede(record, dormant, r.Time, r.Actors)
 	sibling := &after.Object.Siblings[0]
 	if s.clock.Covers(sibling.Dot) {
 		return record, wrongTypeError(u.typ, "a state that names operations which have not happened")
@@ -132,6 +122,21 @@ func (s *state) store(record vclock.Record, u *Update, r Replica, dormant dorman
 
 	after.Object.Siblings = dormant.addTo(after.Object.Siblings)
 	return after, nil
+}
+
+// supersede returns the record with one empty sibling for s in place of all siblings. It extends the clock of s to the
+// operations that are not dormant. The caller fills in the sibling, and adds the dormant states again.
+func (s *state) supersede(record vclock.Record, dormant dormantStates, t vclock.Time, actors *vclock.Actors) vclock.Record {
+	// The object's clock also covers the siblings that have expired for good or were replaced by plain writes. Their entries
+	// count as removed from now on.
+	seen := record.Object.Clock.Unmarked()
+	s.clock = s.clock.Join(dormant.clockWithout(seen, s))
+
+	// A clock has no gaps, so the actor's next dot would cover its dormant operations.
+	if s.clock.Get(record.Actor) < seen.Get(record.Actor) {
+		record.Actor = vclock.Actor{}
+	}
+	return record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: t}, actors)
 }
 
 // encodeWithinLimit encodes the state after an operation, unless its content has grown from sizeBefore and the state

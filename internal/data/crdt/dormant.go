@@ -33,12 +33,12 @@ type dormantState struct {
 type dormantStates []dormantState
 
 // findDormant returns the expired states of o that a renewal could still make a part of the value.
-func findDormant(u *Update, o vclock.Object, now time.Time) dormantStates {
+func findDormant(t Type, o vclock.Object, survey Survey, now time.Time) dormantStates {
 	cutoff := expiryCutoff(o, now.UnixMilli())
 
 	var endedBy int64
-	if u.Survey.Reach >= AllAcknowledged {
-		endedBy = expiryCutoff(o, u.Survey.Began)
+	if survey.Reach >= AllAcknowledged {
+		endedBy = expiryCutoff(o, survey.Began)
 	}
 
 	var dormant dormantStates
@@ -48,7 +48,7 @@ func findDormant(u *Update, o vclock.Object, now time.Time) dormantStates {
 			continue
 		}
 
-		s, err := decodeSibling(sibling, u.typ, allSections)
+		s, err := decodeSibling(sibling, t, allSections)
 		if isPlainValue := err != nil || !s.clock.Covers(sibling.Dot); !isPlainValue {
 			dormant = append(dormant, dormantState{*sibling, s})
 		}
@@ -83,7 +83,8 @@ func (d dormantStates) joinInto(s *state) *state {
 	return s
 }
 
-// checkRoom returns an error if the key has no room for another life of its value.
+// checkRoom returns an error if the key has no room for another life of its value. The error must be final, because a
+// fallback node has no dormant states, and would accept the update.
 func (d dormantStates) checkRoom(maxBytes int64) error {
 	var bytes int64
 	for i := range d {
@@ -93,8 +94,8 @@ func (d dormantStates) checkRoom(maxBytes int64) error {
 		return nil
 	}
 
-	return newError(ErrBehind, "the value has expired %d times while unreachable members could have renewed it, and the key has no room "+
-		"to keep more expired content, so nothing was changed; bring those members back or remove them, or delete the key", len(d))
+	return newError(ErrTooLarge, "the value has expired %d times while members that did not reply in time could have renewed it, and the key has "+
+		"no room for more expired content, so nothing was changed; bring those members back or remove them, or delete the key", len(d))
 }
 
 // clockWithout returns the object's clock without the actors of which a dormant state has operations that s lacks.

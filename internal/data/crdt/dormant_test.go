@@ -101,7 +101,7 @@ func TestDormantStatesAreBounded(t *testing.T) {
 		r.at(i*time.Hour).apply(`1`, withExpiry(i*time.Hour+time.Minute))
 	}
 	r.apply(`1`)
-	r.at(maxDormant*time.Hour).wantRejected(ErrBehind, "delete the key", `1`)
+	r.at(maxDormant*time.Hour).wantRejected(ErrTooLarge, "delete the key", `1`)
 
 	r.apply(deleteKey)
 	r.wantSiblings(1)
@@ -113,7 +113,7 @@ func TestDormantStatesAreBounded(t *testing.T) {
 	for i := range time.Duration(maxDormantSizeRatio + 1) {
 		large.at(i*time.Hour).apply(addAll(0, 120), withExpiry(i*time.Hour+time.Minute))
 	}
-	large.at(24*time.Hour).wantRejected(ErrBehind, "no room", `{"add":"a"}`)
+	large.at(24*time.Hour).wantRejected(ErrTooLarge, "no room", `{"add":"a"}`)
 }
 
 func TestStateOfAnEarlierReleaseLivesSinceItsLatestOperation(t *testing.T) {
@@ -129,4 +129,42 @@ func TestStateOfAnEarlierReleaseLivesSinceItsLatestOperation(t *testing.T) {
 		t.Errorf("the life has begun at %v", got.Wall())
 	}
 	wantMerged(a.at(time.Minute), b, `20`)
+}
+
+func TestBusyValueWithDormantStatesAsksForFewSurveys(t *testing.T) {
+	r := newReplica(t, Counter, 1)
+	r.apply(`1`, withExpiry(time.Minute))
+
+	var surveys int
+	for elapsed := time.Duration(0); elapsed < time.Minute; elapsed += time.Second {
+		u := newUpdate(t, Counter, `1`)
+		if _, err := r.at(time.Hour + elapsed).applyUpdate(u); err != nil {
+			t.Fatal(err)
+		}
+		if u.Survey.Reach != NoSurvey {
+			surveys++
+		}
+	}
+	if r.wantSiblings(2); surveys != 6 {
+		t.Errorf("the updates of one minute have asked for %d surveys, want 6", surveys)
+	}
+
+	r.reach = AllAcknowledged
+	r.at(time.Hour + time.Minute).apply(`1`)
+	r.wantSiblings(1)
+	r.wantValue(`61`)
+}
+
+func TestValueBesideADormantStateExpires(t *testing.T) {
+	renewed, restarted := renewedOnOneSide(t, Counter, `1000`, `100`)
+	restarted.apply(`1`, withExpiry(2*time.Hour))
+	fallback := newReplica(t, Counter, 3).at(time.Hour)
+	fallback.apply(`10`)
+
+	restarted.merge(fallback)
+	restarted.wantExpiry(2 * time.Hour)
+	restarted.at(2 * time.Hour).wantValue(missing)
+
+	restarted.merge(renewed)
+	restarted.wantValue(`1111`)
 }

@@ -82,11 +82,11 @@ func overlap(a, b vclock.Clock) bool {
 }
 
 // SettleExpiry returns the record that a replica stores after a merge. If a sibling takes the expiry time of another, the
-// result has their join as one sibling with that time. Lists and reaping see only the times of the siblings.
+// result has their join as one sibling with that time, beside the dormant ones. Lists and reaping see only the times of the siblings.
 func SettleExpiry(record vclock.Record, actors *vclock.Actors, now time.Time) vclock.Record {
 	o := record.Object
 	isMixed := o.Expires() && slices.ContainsFunc(o.Siblings, lacksExpiry)
-	if !isMixed || hasExpiredSibling(o, now) {
+	if !isMixed || hasFreedState(o) {
 		return record
 	}
 
@@ -101,12 +101,15 @@ func SettleExpiry(record vclock.Record, actors *vclock.Actors, now time.Time) vc
 		return record // The value does not expire, so the times of its siblings do no harm.
 	}
 
-	settled := record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: o.LatestTime() + 1}, actors)
+	dormant := findDormant(t, o, Survey{}, now)
+	settled := v.state.supersede(record, dormant, o.LatestTime()+1, actors)
 	sibling := &settled.Object.Siblings[0]
-	v.state.clock = v.state.clock.Join(settled.Object.Clock.Unmarked())
+	v.state.clock = v.state.clock.Join(vclock.Clock{sibling.Dot})
 	storeState(sibling, t, v.state.encode(), !v.Exists())
 	if v.Exists() {
 		sibling.Expiry = v.Expiry
 	}
+
+	settled.Object.Siblings = dormant.addTo(settled.Object.Siblings)
 	return settled
 }

@@ -190,9 +190,11 @@ func TestSettlingKeepsAnExpiredSibling(t *testing.T) {
 
 	b.merge(a)
 	b.merge(c)
-	if n := len(b.record.Object.Siblings); n != 3 {
-		t.Errorf("%d siblings remain", n)
-	}
+	b.wantSiblings(2)
+
+	a.apply(`1000`, withExpiry(time.Hour))
+	b.merge(a)
+	b.wantValue(`1111`)
 }
 
 func TestMergeOfAValueThatDoesNotExpireWritesNothing(t *testing.T) {

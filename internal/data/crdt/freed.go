@@ -41,6 +41,10 @@ func isFreedState(s *vclock.Sibling) bool {
 	return s.Deleted && len(s.Meta) == 1 && strings.HasPrefix(s.Meta[0].Name, freedMetaPrefix)
 }
 
+func hasFreedState(o vclock.Object) bool {
+	return slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return isFreedState(&s) })
+}
+
 // stateWithLedger returns the encoded state that holds a sibling's ledger, and its type or None.
 func stateWithLedger(s *vclock.Sibling) (Type, []byte) {
 	if isFreedState(s) {

@@ -155,7 +155,7 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	u.RequestID, u.Retry = r.id, len(r.attempts) > 0
 	u.Expiry = m.chooseExpiry(replica.now)
 	a := &oracleAttempt{request: r, context: before, replaced: before, hasContext: hasContext, expiry: u.Expiry}
-	valueBefore := replica.read()
+	valueBefore, isSurveyDue := replica.read(), isSurveyDue(replica.record.Object, replica.now)
 	if hasContext {
 		// A quorum read joins the clocks of several replicas.
 		if a.context = pickRecent(m.rng, m.contexts); m.rng.IntN(3) == 0 {
@@ -201,7 +201,8 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	if len(r.removals) > 0 && !before.Descends(a.context) {
 		m.events["reaped context"]++
 	}
-	if siblings := replica.record.Object.Siblings; len(siblings) > 1 && isConnected {
+	mustDiscard := isConnected && (isSurveyDue || !valueBefore.Exists())
+	if siblings := replica.record.Object.Siblings; len(siblings) > 1 && mustDiscard {
 		m.fail("%d siblings remain although all replicas have replied", len(siblings))
 	}
 	m.events["dormant"] += len(replica.record.Object.Siblings) - 1

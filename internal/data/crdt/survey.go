@@ -1,6 +1,10 @@
 package crdt
 
-import "time"
+import (
+	"time"
+
+	"cartwheel/vclock"
+)
 
 // A replica cannot tell from its own record whether an expired state was renewed elsewhere, or whether the operations that a
 // context names still exist. In these two cases, its coordinator first asks all members for their copies and hints of the
@@ -31,9 +35,19 @@ func (*SurveyFirstError) Error() string {
 	return "crdt: the key must be read from all members before this operation"
 }
 
-// check returns an error unless the update can be applied after this survey.
-func (s Survey) check(hasDormant, isContextAhead bool, now time.Time) error {
-	if s.Reach == NoSurvey && (hasDormant || isContextAhead) {
+// surveyInterval spaces the surveys of a value that has already started again. Those surveys only free space, and a busy key
+// would otherwise ask all members at every update for as long as two members fail to reply.
+const surveyInterval = 10 * time.Second
+
+// isSurveyDue reports whether an update is the object's first one in the current surveyInterval.
+func isSurveyDue(o vclock.Object, now time.Time) bool {
+	return o.LatestTime().Wall().Before(now.Truncate(surveyInterval))
+}
+
+// check returns an error unless the update can be applied after this survey. mayDiscard says that the update should try to
+// discard dormant states.
+func (s Survey) check(mayDiscard, isContextAhead bool, now time.Time) error {
+	if s.Reach == NoSurvey && (mayDiscard || isContextAhead) {
 		return &SurveyFirstError{Now: now.UnixMilli()}
 	}
 
