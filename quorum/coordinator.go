@@ -59,6 +59,8 @@ type Config struct {
 	// WasInterrupted reports whether this node has recently been paused or cut off, in which case
 	// writes read the other owners first. HasJustResumed says that such an interruption has ended. Neither may block, and both may be nil.
 	WasInterrupted, HasJustResumed func() bool
+	// HasPreviousRelease reports whether a member runs the PreviousRelease. It may be nil.
+	HasPreviousRelease func() bool
 }
 
 // WithDefaults returns c with each zero field set to its default.
@@ -73,6 +75,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.WasInterrupted == nil {
 		c.WasInterrupted = func() bool { return false }
+	}
+	if c.HasPreviousRelease == nil {
+		c.HasPreviousRelease = func() bool { return false }
 	}
 	if c.Missed == nil {
 		c.Missed = func(string, uint16) {}

@@ -22,7 +22,6 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 	w.HasRead = r.HasRead || !r.HasContext
 	if r.DataType == crdt.None {
 		w.Context, w.Deleted = r.Context, true
-		w.IsContextShort = r.IsContextShort
 	} else {
 		w.Update = &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context.Unmarked(), HasContext: r.HasContext}
 	}
@@ -32,6 +31,11 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 			return result, err
 		}
 	}
+
+	// The PreviousRelease rejects a put with this flag.
+	needsCounter := r.HasReadCounter && !c.cfg.HasPreviousRelease()
+	w.IsContextShort = w.Update == nil && (r.IsContextShort || needsCounter)
+
 	written, err := c.runWrite(ctx, w, true, false)
 	result.Written, result.Receipt = written.Object, written.Receipt
 	return result, err
@@ -57,6 +61,7 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 	mustWrite = read.Object.Lives(now, false) // Expired values count as absent, because no reader can see them.
 	if w.Update == nil {
 		w.Context, result.NotFound = read.Object.Context(), !mustWrite
+		r.HasReadCounter = crdt.HasState(crdt.Counter, read.Object)
 	} else {
 		if p.needsReadContext() {
 			w.Update = withReadContext(w.Update, read.Object)
@@ -76,5 +81,8 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 	// The tombstone may come from an attempt that has missed its W, and a read of fewer replicas would still find the value.
 	exceedsMajority := w.W == LevelAll || p.core.quorums.w > len(p.core.route.owners)/2+1
 	mustRenewTombstone := exceedsMajority && !read.Object.Missing()
-	return result, mustWrite || mustRenewTombstone, nil
+
+	// An expired state can return with a renewal, and a key with many such states refuses updates until it is deleted.
+	hasState := r.HasReadCounter || w.Update != nil && crdt.HasState(r.DataType, read.Object)
+	return result, mustWrite || mustRenewTombstone || hasState, nil
 }

@@ -5,6 +5,12 @@ import (
 	"cartwheel/vclock"
 )
 
+// deletesCounterOnFullDisk reports whether the plain put o deletes a legacy counter of which a full disk has a copy. That
+// delete must succeed although the disk has no room for Put.Base.
+func deletesCounterOnFullDisk(b *batch, r *batchRecord, o *op) bool {
+	return b.readOnly && o.write.Deleted && crdt.HasState(crdt.Counter, r.record.Object)
+}
+
 // cancelLegacyCounter returns after, the result of applying the plain put o to r. If o deletes a
 // legacy counter, the result also has the tombstone that subtracts the counter's total.
 func (s *Store) cancelLegacyCounter(b *batch, r *batchRecord, o *op, after vclock.Record) (vclock.Record, error) {

@@ -33,7 +33,8 @@ func (o Object) ShortContext() Clock {
 	return short
 }
 
-// EncodeShortContext is like [EncodeContext] for the result of [Object.ShortContext].
+// EncodeShortContext is like [EncodeContext] for the result of [Object.ShortContext], or for any other context
+// that only a replica with its dots may apply.
 func EncodeShortContext(c Clock, bind uint64) string {
 	return encodeContext(formatShortContext, c, bind)
 }

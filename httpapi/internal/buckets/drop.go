@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
@@ -420,7 +421,9 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && d.keeps(s.Time) }) {
 		return true, nil
 	}
-	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
+	_, err = c.Delete(ctx, quorum.DeleteRequest{
+		Key: key, Context: got.Object.Context(), HasContext: true, HasReadCounter: crdt.HasState(crdt.Counter, got.Object), Options: d.options,
+	})
 	if refused, ok := err.(*quorum.RefusedError); ok && refused.Reason == quorum.OldContext {
 		return true, nil // The counter or sketch has been updated since the read.
 	}

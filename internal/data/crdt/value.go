@@ -66,6 +66,11 @@ func TypeOf(o vclock.Object) Type {
 	return None
 }
 
+// HasState reports whether a value of o has the content type of t. That value may have expired.
+func HasState(t Type, o vclock.Object) bool {
+	return slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.ContentType == t.ContentType() })
+}
+
 // HasSeveralStates reports whether an object in an ordinary bucket has several states of type t, and no other value.
 func HasSeveralStates(t Type, o vclock.Object) bool {
 	if TypeOf(o) != t {

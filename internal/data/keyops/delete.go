@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -36,6 +37,7 @@ func (op *Op) delete(ctx context.Context) error {
 		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion), HasRead: why != 0,
 		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.
 	del.IsContextShort = op.IsContextShort
+	del.HasReadCounter = !op.HasContext && crdt.HasState(crdt.Counter, got.Object)
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
 	op.Result.Receipt = done.Receipt

@@ -115,6 +115,50 @@ func TestStaleOwnerReadsALegacyCounterBeforeItsDelete(t *testing.T) {
 	})
 }
 
+// A fallback node has no copy from which it could subtract the total.
+func TestLegacyCounterIsNotDeletedWithoutACopy(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "no owner is reachable", func(_ *testing.T, c *stagedCluster) {
+		c.other.Want(204, "POST", legacyKey+"?w=all", "1000")
+		read := contextOf(c.other, legacyKey)
+		c.CutApart(c.owners, c.nodes[3:])
+		c.owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
+
+		c.other.Want(503, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", read)
+
+		c.Net.HealAll()
+		c.AwaitUp(c.nodes...)
+		c.AwaitSettled(c.nodes...)
+		wantLegacyTotal(c.other, "1001")
+
+		c.other.Want(204, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", read)
+		wantLegacyTotal(c.other, "1")
+	})
+}
+
+// The third owner has missed the whole counter, and the first owner increments it during the delete.
+func TestOwnerWithoutACopyFetchesALegacyCounterBeforeItsDelete(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3, `{}`)
+		first, stale := nodes[0], nodes[2]
+
+		nodetest.PauseRepair(nodes, true)
+		env.Net.Cut(first.Host(), stale.Host())
+		first.Want(204, "POST", legacyKey, "1000")
+		read := contextOf(first, legacyKey)
+
+		env.Net.Cut(first.Host(), nodes[1].Host())
+		first.Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
+		stale.Want(204, "DELETE", plainKey, "", "X-Riak-Vclock", read)
+
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		time.Sleep(10 * time.Second) // The circuit breakers close.
+		wantLegacyTotal(stale, "1")
+	})
+}
+
 // A program that saves and restores plain objects treats the state of a counter like any other value.
 func TestDeletedLegacyCounterCanBePutBack(t *testing.T) {
 	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {

@@ -96,3 +96,21 @@ func TestExpiryAddsNoActorsWhileAtMostOneMemberIsMissing(t *testing.T) {
 		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartCluster(1)) })
 	})
 }
+
+func TestDeleteMakesRoomInAKeyThatHasExpiredTooOften(t *testing.T) {
+	longtest.Heavy(t)
+	for name, path := range map[string]string{"a data type": counterKey, "a legacy counter": legacyKey} {
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			m, increment := c.owners[0], "/v1"+path+"?ttl=1s"
+			c.CutApart(c.owners, c.nodes[3:])
+			for range 64 {
+				m.Want(204, "POST", increment, "1")
+				time.Sleep(time.Second)
+			}
+			m.Want(413, "POST", increment, "1")
+
+			m.Want(404, "DELETE", "/v1"+objectPath(path), "")
+			m.Want(204, "POST", increment, "1")
+		})
+	}
+}
