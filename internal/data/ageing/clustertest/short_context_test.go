@@ -100,6 +100,44 @@ func TestStaleOwnerCompletesAShortContext(t *testing.T) {
 	}
 }
 
+func TestEveryKindOfWriteCompletesAShortContext(t *testing.T) {
+	put := func(query string, header func(read nodetest.Response) []string) func(*nodetest.Node, nodetest.Response) {
+		return func(m *nodetest.Node, read nodetest.Response) {
+			m.Want(204, "PUT", agedPath+query, "1", nodetest.WithHeaders(withContextOf(read), header(read)...)...)
+		}
+	}
+	none := func(nodetest.Response) []string { return nil }
+
+	for name, write := range map[string]func(m *nodetest.Node, read nodetest.Response){
+		"one replica": put("?consistency=eventual", none),
+		"all owners":  put("?pw=all", none),
+		"a session": put("", func(r nodetest.Response) []string {
+			return []string{"X-Cartwheel-Session", r.Header.Get(contextHeader)}
+		}),
+		"a retry": put("", func(nodetest.Response) []string { return []string{"Idempotency-Key", "a"} }),
+		"a batch": func(m *nodetest.Node, read nodetest.Response) {
+			line := fmt.Sprintf(`{"op":"put","key":"k","json":1,"context":%q}`, read.Header.Get(contextHeader))
+			m.Want(200, "POST", "/v1/buckets/b/batch", line, "Content-Type", "application/x-ndjson")
+		},
+		"Riak's condition": func(m *nodetest.Node, read nodetest.Response) {
+			context := read.Header.Get(contextHeader)
+			m.Want(204, "PUT", "/buckets/b/keys/k?r=all", "1", nodetest.WithHeaders(asJSON, "X-Riak-Vclock", context, "X-Riak-If-Not-Modified", context)...)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := startAged(env, 3)
+				nodetest.PauseRepair(nodes, true)
+				write(nodes[2], replaceOn(env, nodes[0]))
+
+				if siblings := nodes[2].LocalObject("k").Siblings; len(siblings) != 1 || string(siblings[0].Value) != "1" {
+					t.Errorf("the siblings are %+v", siblings)
+				}
+			})
+		})
+	}
+}
+
 func TestShortContextNeedsAReplicaWithItsValues(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startAged(env, 5)
