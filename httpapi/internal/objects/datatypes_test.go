@@ -420,12 +420,17 @@ func TestObjectRoutesShowTheJoinedValue(t *testing.T) {
 func TestEmptyJoinIsNotFoundAndForeignValueIsShown(t *testing.T) {
 	c := NewCluster(t)
 	a, object, key := c.NewAPI(t), objectPathOf(setPath), ring.Key{Type: "sets", Bucket: "b", Key: "k"}
-	context := typedField(t, postJSON(a, setPath+"?returnbody=true", `{"add":"a"}`), "context")
-	// A replica that has missed the add receives the delete.
-	concurrently(c, func() {}, func() {
-		clear(c.Records)
-		WantResponse(t, Do(a, "DELETE", object, "", "X-Riak-Vclock", context), 204, "")
-	})
+
+	// Two replicas each delete one of two concurrent adds, and keep the other.
+	var contexts []string
+	add := func() {
+		contexts = append(contexts, typedField(t, postJSON(a, setPath+"?returnbody=true", `{"add":"a"}`), "context"))
+	}
+	deleteAdd := func(i int) func() {
+		return func() { WantResponse(t, Do(a, "DELETE", object, "", "X-Riak-Vclock", contexts[i]), 204, "") }
+	}
+	concurrently(c, add, add)
+	concurrently(c, deleteAdd(0), deleteAdd(1))
 	if !c.Records[key.Name()].Object.Lives(time.Now(), false) {
 		t.Fatal("the key should still have a live sibling")
 	}

@@ -16,8 +16,8 @@ func TestSimulationFindsPlantedDataTypeBugs(t *testing.T) {
 		// two nodes apply a request and one of them writes again, the marker of that request removes the
 		// other node's sibling, together with the other operations in it.
 		{"marks", `an acknowledged operation is lost`, []e2e.Edit{
-			{File: apply, Old: "vclock.Write{TakeLocal: true, Unmarked: true, Time: t}", New: "vclock.Write{TakeLocal: true, Time: t}"},
-			{File: apply, Old: stored, New: stored + "	sibling.RequestID = u.RequestID\n"},
+			{File: apply, Old: "after := s.supersede(record, dormant, r.Time, r.Actors)\n", New: "s.supersede(record, dormant, r.Time, r.Actors)\n" +
+				"	after := record.Put(vclock.Write{TakeLocal: true, RequestID: u.RequestID, Time: r.Time}, r.Actors)\n"},
 		}},
 		// A tombstone has no state, so a concurrent sibling brings back the operations that it removed.
 		{"plaintomb", `a removed operation has come back`, []e2e.Edit{
