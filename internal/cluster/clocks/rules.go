@@ -128,6 +128,12 @@ func (s *state) afterPoll(p poll) *state {
 
 // asSoleMember returns the state of a node that has no other clock to compare with.
 func (s *state) asSoleMember(own setting, uptime time.Duration) *state {
+	// The last member of a larger cluster knows that its clock is wrong, until that clock is set.
+	isUnchanged := (own - s.own).Abs() <= tolerance
+	if s.ignoresOwnClock() && isUnchanged {
+		return s
+	}
+
 	next := &state{isConfirmed: true, cluster: own, own: own, isSole: true, steady: s.steady, steadyAt: s.steadyAt}
 	if !s.isSole {
 		next.steady, next.steadyAt = s.current(own), uptime

@@ -123,9 +123,12 @@ func TestSoleMemberBelievesAStepAfterADay(t *testing.T) {
 	}
 }
 
-func TestLastMemberRemovesByTheLastConfirmedTime(t *testing.T) {
+func TestLastMemberKeepsTheConfirmedTimeUntilItsClockIsSet(t *testing.T) {
 	before := state{isConfirmed: true, own: hour}
-	if got := before.asSoleMember(hour, 100*hour).steady; got != 0 {
-		t.Errorf("the steady setting is %v", got)
+	if s := before.asSoleMember(hour, 100*hour); s.current(hour) != 0 || !s.isCertain(hour) {
+		t.Errorf("with an unchanged clock, the state is %+v", *s)
+	}
+	if s := before.asSoleMember(2*hour, 100*hour); s.current(2*hour) != 2*hour || s.steady != 0 {
+		t.Errorf("after a step, the state is %+v", *s)
 	}
 }
