@@ -6,14 +6,15 @@ from support import TIMEOUT, ClusterTest
 
 README = Path(__file__).parent.parent / "README.md"
 
-# The mirror gets no event for these expiries, because it is not refreshed.
+# The mirror hides an expired value without a refresh. It needs the event of an expiry to show an older sibling.
 MORE_CHECKS = """
 >>> from support import wait_until
 >>> _ = users.put("gone", 1, ttl=2)
 >>> _ = users.put("hidden", "older")
 >>> _ = users.put("hidden", "newer", ttl=2, context="")
 >>> mirror.refresh()
->>> wait_until(lambda: (mirror.get("gone"), mirror.get("hidden")) == (None, "older"))
+>>> wait_until(lambda: mirror.get("gone") is None)
+>>> wait_until(lambda: mirror.refresh() or mirror.get("hidden") == "older")
 >>> db.close()
 """
 

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )
@@ -11,6 +12,7 @@ import (
 func TestRangeWithAGzipETagNeedsNoMemory(t *testing.T) {
 	const size = 2 * maxCopiedRange
 	q := Request{c: &web.Context{V1: true}}
+	q.Config = &keyops.Config{}
 	v := &q.Result.View
 	v.Visible = make([]vclock.Sibling, 1)
 	v.Visible[0].Value = make([]byte, size)
