@@ -15,12 +15,18 @@ func (n *Node) chooseDefaultAllowMult(peers []gossip.Peer) {
 		}
 	}
 
-	delta := n.props.Set().ChooseDefaultAllowMult(settings, len(settings) == len(peers))
+	before := n.props.Set()
+	delta := before.ChooseDefaultAllowMult(settings, len(settings) == len(peers))
 	if delta == nil {
 		return
 	}
 	if err := n.props.Merge(delta); err != nil {
 		n.log.Warn("could not save the cluster's default of allow_mult", "err", err)
+		return
+	}
+
+	if after := n.props.Set().DefaultAllowMult(); after != before.DefaultAllowMult() {
+		n.log.Warn("the cluster's default of allow_mult has changed, because of the members' --default-allow-mult", "allow_mult", after)
 	}
 }
 
