@@ -18,7 +18,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 		return result, contextError(ctx)
 	}
 	c.stats.deletes.Add(1)
-	w := PutRequest{Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, ReturnBody: r.ReturnBody, Options: r.Options}
+	w := PutRequest{Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, Since: r.Since, ReturnBody: r.ReturnBody, Options: r.Options}
 	w.HasRead = r.HasRead || !r.HasContext
 	if r.DataType == crdt.None {
 		w.Context, w.Deleted = r.Context, true

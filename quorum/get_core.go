@@ -30,18 +30,19 @@ const (
 // Only stateFound and stateNotFound count as votes, so a replica has no vote while it is being read
 // again or repaired.
 type readReplica struct {
-	member       int32
-	slot         int32 // index in getCore.replicas of this owner, or of the owner that it replaces
-	state        replicaState
-	isFallback   bool
-	down         bool          // an owner that is down, for which the read does not wait
-	full         bool          // the pending or latest reply includes the object
-	mayWithhold  bool          // the pending full read may return only a digest
-	repairable   bool          // the failure is of a kind that a read repair can fix
-	applied      bool          // the replica has applied the write in GetRequest.RequestID
-	digest       uint64        // the object's digest, or 0 if the replica has none
-	repairDigest uint64        // digest of the latest repair that was sent to the replica
-	sentAt       time.Duration // when the latest read or blocking repair was sent
+	member           int32
+	slot             int32 // index in getCore.replicas of this owner, or of the owner that it replaces
+	state            replicaState
+	isFallback       bool
+	down             bool          // an owner that is down, for which the read does not wait
+	full             bool          // the pending or latest reply includes the object
+	mayWithhold      bool          // the pending full read may return only a digest
+	repairable       bool          // the failure is of a kind that a read repair can fix
+	applied          bool          // the replica has applied the write in GetRequest.RequestID
+	mayHaveForgotten bool          // see ReadReply
+	digest           uint64        // the object's digest, or 0 if the replica has none
+	repairDigest     uint64        // digest of the latest repair that was sent to the replica
+	sentAt           time.Duration // when the latest read or blocking repair was sent
 }
 
 // confirmsWrite reports whether the replica has applied the write that the read asks about, and
@@ -174,6 +175,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 		s.result.Receipt = g.buildReceipt()
 		if (s.err == nil || g.partial) && !g.abandoned {
 			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, g.confirmsWrite)
+			s.result.hasDoubt = g.hasDoubt()
 			if g.stub.Object.IsStub() {
 				s.result.Object = g.stub.Object
 			}
@@ -278,6 +280,9 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 		g.dropObject()
 	}
 	replica.applied, g.applied = r.Did, g.applied || r.Did && c.kind == readFull
+	if r.Err == nil {
+		replica.mayHaveForgotten = r.MayHaveForgotten
+	}
 	late := g.responded
 	// The memory quota is too small for the object, so drop the object and fail the read.
 	if !late && !g.reserveQuota() {

@@ -95,6 +95,7 @@ type roundOptions struct {
 	patience      time.Duration // replaces Config.HintAfter in a partial round, which then needs no reply to stop
 	asksAllOwners bool          // the round queries all owners at once, instead of as many as the quorums need
 	includeRecent bool          // see Read.IncludeRecent
+	since         int64         // see Read.Since
 	uncounted     bool          // a failure does not count in Stats, because no request fails with it
 	votesOnly     bool          // only the votes matter, so a large object is neither kept nor repaired
 }

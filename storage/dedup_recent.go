@@ -28,6 +28,9 @@ type recentWrites struct {
 
 	mu             sync.Mutex
 	younger, older map[uint64]recentWrite // by hashRequest
+
+	// These are the latest times of the writes in the generations, and of those that have been dropped.
+	youngerUntil, olderUntil, droppedUntil vclock.Time
 }
 
 type recentWrite struct {
@@ -90,7 +93,7 @@ func (r *recentWrites) record(k Key, s *vclock.Sibling, now vclock.Object, isPro
 	} else if known, ok := r.recall(k, s.RequestID, now); ok && known.content == w.content {
 		w = known // A stale replica or a late copy must not erase the proof.
 	}
-	r.add(r.hashRequest(k, s.RequestID), w)
+	r.add(r.hashRequest(k, s.RequestID), w, s.Time)
 }
 
 // withoutLateCopies returns merged, the result of merging other into the object before of k, without
@@ -106,15 +109,26 @@ func (r *recentWrites) withoutLateCopies(k Key, before, other, merged vclock.Obj
 }
 
 // add remembers a write, and first rotates the generations if the younger one is full.
-func (r *recentWrites) add(request uint64, w recentWrite) {
+func (r *recentWrites) add(request uint64, w recentWrite, storedAt vclock.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	if len(r.younger) >= r.limit {
 		r.older = r.younger
 		r.younger = make(map[uint64]recentWrite, r.limit)
+		r.droppedUntil = r.olderUntil
+		r.olderUntil = r.youngerUntil
 	}
 	r.younger[request] = w
+	r.youngerUntil = max(r.youngerUntil, storedAt)
+}
+
+// forgottenUntil returns the time of the latest write that has been dropped, in Unix milliseconds.
+func (r *recentWrites) forgottenUntil() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return r.droppedUntil.Wall().UnixMilli()
 }
 
 // recall returns the remembered write with this id, if its dot is in the history of o, the current

@@ -46,6 +46,10 @@ func (s *Store) applyIngest(b *batch, o *op) {
 	for _, i := range hidden {
 		in.records[i].isSkipped = true
 	}
+	for i := range in.records {
+		r := &in.records[i]
+		s.noteUnseenWrites(Key{Partition: in.partition, Name: r.Name}, r.Object)
+	}
 	b.ingestion = o
 }
 

@@ -25,6 +25,9 @@ type Put struct {
 	Base *vclock.Object
 	// InBase says that Write or Update has already been applied to Base, although Base may no longer show that.
 	InBase bool
+	// Since is set for a repeat whose other attempts cannot have been stored before that time, in Unix milliseconds. The
+	// caller must have ruled out that Base includes such an attempt unnoticed, and the store does the same for its record.
+	Since int64
 	// Sender may be nil. If it has left when the put is about to get its dot, the put fails with [sender.ErrLeft].
 	Sender sender.Sender
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
@@ -105,6 +108,7 @@ type op struct {
 	update    *crdt.Update   // for opPut, in place of write
 	base      *vclock.Object // for opPut
 	inBase    bool           // for opPut
+	since     int64          // for opPut
 	sender    sender.Sender  // for opPut
 	object    vclock.Object  // for opMerge and opCancelDuplicates
 	digest    uint64         // for opDrop

@@ -254,3 +254,16 @@ func (id RequestID) BriefContext() Clock {
 
 // IsBrief reports whether the request was written with its BriefContext.
 func (o Object) IsBrief(id RequestID) bool { return o.Clock.Get(id.BriefContext()[0].Actor) > 0 }
+
+// RemembersWritesSince reports whether the object shows the request id of each plain write in its history that was stored at
+// or after the given time, in Unix milliseconds. A marker is dropped only when maxMarkedWrites newer markers remain.
+func (o Object) RemembersWritesSince(since int64) bool {
+	newer := 0
+	for _, d := range o.Clock {
+		stamp := int64(d.Counter & markTimeMask >> markSumBits)
+		if d.IsMark() && stamp >= since {
+			newer++
+		}
+	}
+	return newer < maxMarkedWrites
+}

@@ -22,6 +22,9 @@ type History struct {
 
 	mu             sync.Mutex
 	younger, older map[uint64]seenRequest
+
+	// These are the latest times of the requests in the generations, and of those that have been dropped, in Unix milliseconds.
+	youngerUntil, olderUntil, forgottenUntil int64
 }
 
 // seenRequest is the attempt of a request that has the lowest dot among those that the replica has seen.
@@ -33,6 +36,14 @@ type seenRequest struct {
 // NewHistory returns a History that remembers between limit and twice as many requests, in about 48 bytes each.
 func NewHistory(limit int) *History {
 	return &History{limit: limit, younger: map[uint64]seenRequest{}, older: map[uint64]seenRequest{}}
+}
+
+// ForgottenUntil returns the time of the latest request that the history has dropped, in Unix milliseconds, or 0.
+func (h *History) ForgottenUntil() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	return h.forgottenUntil
 }
 
 // KeyHistory is the part of a [History] that concerns one key.
@@ -75,7 +86,10 @@ func (k KeyHistory) remember(e *ledgerEntry) {
 	if len(h.younger) >= h.limit {
 		clear(h.older)
 		h.younger, h.older = h.older, h.younger
+		h.forgottenUntil = h.olderUntil
+		h.olderUntil = h.youngerUntil
 	}
+	h.youngerUntil = max(h.youngerUntil, e.time)
 	h.younger[k.key^e.request] = seenRequest{e.dot, e.checksum}
 }
 
@@ -200,11 +214,12 @@ func mayBeInAnother(o vclock.Object, request uint64, sibling int) bool {
 }
 
 // visitNewRequests calls visit for the operations with a request id in the ledger of an encoded state that the clock
-// before does not cover. It stops silently at malformed input, which a client has stored as a plain value.
-func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*ledgerEntry)) {
+// before does not cover. It stops silently at malformed input, which a client has stored as a plain value. It reports
+// whether the ledger has all operations of the state that before does not cover.
+func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*ledgerEntry)) (hasAll bool) {
 	parts, err := splitState(encoded, t)
 	if err != nil {
-		return
+		return false
 	}
 	// The newest operations come first, so the loop usually ends after one entry.
 	r, unseen := &parts.ledger, countUnseen(parts.ledger.actors, before)
@@ -212,7 +227,7 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 	var previous *ledgerEntry
 	for n := r.Count(minLedgerEntryBytes); n > 0 && unseen > 0; n-- {
 		if r.readLedgerEntry(&e, previous); r.Err() != nil {
-			return
+			return false
 		}
 		if previous = &e; before.Covers(e.dot) {
 			continue
@@ -221,6 +236,7 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 			visit(&e)
 		}
 	}
+	return unseen == 0
 }
 
 // hasCancelled reports whether one of the state's cancellations includes c.

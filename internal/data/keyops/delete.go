@@ -14,6 +14,7 @@ func (op *Op) delete(ctx context.Context) error {
 	if _, err := op.admitWrite(); err != nil {
 		return err
 	}
+	op.identifyTimedRetry()
 	op.identifyDelete()
 
 	w := op.describeWrite()
@@ -38,6 +39,7 @@ func (op *Op) delete(ctx context.Context) error {
 		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.
 	del.IsContextShort = op.IsContextShort
 	del.HasReadCounter = !op.HasContext && crdt.HasState(crdt.Counter, got.Object)
+	del.Since = op.retriesSince
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
 	op.Result.Receipt = done.Receipt

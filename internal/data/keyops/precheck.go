@@ -162,11 +162,12 @@ func (op *Op) checkCurrent(current View, why quorum.ReadReasons) (err error) {
 
 func (op *Op) plannedWrite() quorum.PlannedWrite {
 	return quorum.PlannedWrite{
-		Options:    op.Options,
-		Attempt:    op.Attempt,
-		Replicas:   op.Bucket.Replicas(),
-		PerZone:    op.Bucket.PerZone,
-		WasPerZone: op.Bucket.WasPerZone,
+		Options:      op.Options,
+		Attempt:      op.Attempt,
+		IsTimedRetry: op.retriesSince != 0,
+		Replicas:     op.Bucket.Replicas(),
+		PerZone:      op.Bucket.PerZone,
+		WasPerZone:   op.Bucket.WasPerZone,
 	}
 }
 

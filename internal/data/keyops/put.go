@@ -17,7 +17,11 @@ const maxPutRounds = 10
 // put writes a value to an ordinary key. If concurrent puts reach the limit of siblings after its read, a put that replaces
 // the current values starts again, because its next read covers those siblings.
 func (op *Op) put(ctx context.Context, expiry int64) error {
-	op.identifyPut(ctx)
+	op.identifyTimedRetry()
+	if err := op.identifyPut(ctx); err != nil {
+		return err
+	}
+
 	deadline := time.Now().Add(op.Options.Timeout)
 	mayStartAgain := op.describeWrite().ReplacesCurrent()
 	warnings := len(op.Result.Warnings)
@@ -112,6 +116,7 @@ const shortReadWarning = "Fewer owners than the bucket's r replied to the read b
 func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 	put.Key, put.RequestID, put.Attempt, put.Options = op.Key, op.RequestID, op.Attempt, op.Options
 	put.HasReadMajority = op.hasReadMajority
+	put.Since = op.retriesSince
 	// A session needs the resulting object, because a forwarded put reports its dot in no other way.
 	put.ReturnBody = op.ReturnBody || mayBeReplay(put) || op.Session != nil
 	op.Result.Submitted = true

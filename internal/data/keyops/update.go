@@ -30,6 +30,7 @@ func (op *Op) update(ctx context.Context) error {
 		return ErrTypeMissing
 	}
 	put.Update.Precision = op.Bucket.HLLPrecision
+	op.identifyTimedRetry()
 	op.applyIdempotencyKey(purposeUpdate)
 	err = op.write(ctx, &put)
 	if !op.Result.Stored {

@@ -34,6 +34,7 @@ func (s *memStore) CachedStub(storage.Key) (vclock.Object, bool) { return vclock
 func (s *memStore) GetCached(storage.Key) (vclock.Object, bool)  { return vclock.Object{}, false }
 
 // Applied always returns false.
+func (s *memStore) MayHaveForgotten(storage.Key, int64) bool                          { return false }
 func (s *memStore) AppliedRecently(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
 
 func (s *memStore) Applied(storage.Key, vclock.RequestID, vclock.Object) bool { return false }

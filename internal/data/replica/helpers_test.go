@@ -41,6 +41,7 @@ func (s fakeStore) Applied(k storage.Key, id vclock.RequestID, o vclock.Object) 
 	return s.applied(k, id, o)
 }
 
+func (s fakeStore) MayHaveForgotten(storage.Key, int64) bool                          { return false }
 func (s fakeStore) AppliedRecently(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
 
 func (s fakeStore) GetMany(keys []storage.Key, _ int64, visit func(int, vclock.Object)) error {

@@ -47,7 +47,7 @@ func (l *Local) scanStore(q quorum.ScanRead) []*quorum.ReadReply {
 
 	replies := make([]*quorum.ReadReply, len(keys))
 	err := l.store.GetMany(keys, q.MaxBytes, func(i int, o vclock.Object) {
-		replies[i] = new(newReadReply(quorum.Read{Digest: q.Keys[i].Digest}, o, false))
+		replies[i] = new(newReadReply(quorum.Read{Digest: q.Keys[i].Digest}, o, recollection{}))
 	})
 
 	// Check the partitions again, because this very scan may have discovered corruption.

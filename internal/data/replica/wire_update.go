@@ -24,7 +24,7 @@ func encodeUpdate(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [
 	u := p.Update
 	put := quorum.PutRequest{
 		Key: p.Key, Context: u.Context, RequestID: p.RequestID, Deleted: u.IsDelete(), Value: u.Source(),
-		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Zone: p.Zone, IsRepeat: p.IsRepeat,
+		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Zone: p.Zone, IsRepeat: p.IsRepeat, Since: p.Since,
 		WantedW: p.WantedW, Options: p.Options,
 	}
 	if u.HasReadContext {

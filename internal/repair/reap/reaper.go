@@ -191,6 +191,16 @@ func (r *Reaper) confirmedMillis() int64 { return r.cfg.RemovalTime().UnixMilli(
 // according to this node.
 func (r *Reaper) dueCutoff() int64 { return r.confirmedMillis() - r.cfg.After.Milliseconds() }
 
+// MayHaveReaped reports whether a record of the partition may have been dropped although it had a write at or after since.
+func (r *Reaper) MayHaveReaped(partition uint16, since int64) bool {
+	age := r.cfg.Now().UnixMilli() - since
+	mayBeDroppedByTTL := age >= day
+	mayHaveBeenDue := age >= r.cfg.After.Milliseconds()
+	hasHadRound := since <= int64(r.cfg.Epochs.ForPartition(partition))
+
+	return mayBeDroppedByTTL || mayHaveBeenDue && hasHadRound
+}
+
 // isLeader reports whether this node leads the rounds of a partition. The leader is the first
 // owner, which owns the partition for every n_val.
 func isLeader(v *cluster.View, partition uint16) bool {

@@ -199,7 +199,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 		guarantee: guaranteeFor(o, o.PW, o.W)})
 	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.PutResult
-		req.Attempt = len(w.attempts)
+		req.Attempt, req.Since = len(w.attempts), w.since()
 		ok := s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 			res, err = c.Put(context.Background(), req)
 			return err
@@ -224,7 +224,9 @@ func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quo
 	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.DeleteResult
 		ok := s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
-			res, err = c.Delete(context.Background(), quorum.DeleteRequest{Key: key, RequestID: id, Attempt: len(w.attempts), Options: o})
+			res, err = c.Delete(context.Background(), quorum.DeleteRequest{
+				Key: key, RequestID: id, Attempt: len(w.attempts), Since: w.since(), Options: o,
+			})
 			return err
 		})
 		switch {
@@ -237,6 +239,15 @@ func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quo
 		}
 		return ok
 	})
+}
+
+// since returns the quorum.PutRequest.Since of the latest attempt. Half of the writes act as if their ids were timed.
+func (w *write) since() int64 {
+	isTimed := w.id[1]%2 == 0
+	if !isTimed || len(w.attempts) == 1 {
+		return 0
+	}
+	return w.attempts[0].at.Add(-vclock.ClientClockMargin).UnixMilli()
 }
 
 // sendWithRetries calls put with a random machine until put reports an acknowledgement, up to a

@@ -241,7 +241,7 @@ func (q *typedRequest) send(c *quorum.Coordinator, operation string, o quorum.Op
 	}
 	if q.isDelete() {
 		result, err := c.Delete(context.Background(), quorum.DeleteRequest{
-			Key: q.key, Context: clock, HasContext: q.source != nil, RequestID: q.id, Attempt: len(q.attempts), Options: o,
+			Key: q.key, Context: clock, HasContext: q.source != nil, RequestID: q.id, Attempt: len(q.attempts), Since: q.since(), Options: o,
 		})
 		return result.Receipt, err
 	}
@@ -250,7 +250,7 @@ func (q *typedRequest) send(c *quorum.Coordinator, operation string, o quorum.Op
 		return quorum.Receipt{}, &quorum.RefusedError{Reason: quorum.InvalidOperation, Text: err.Error()}
 	}
 	result, err := c.Put(context.Background(), quorum.PutRequest{
-		Key: q.key, Expiry: q.expiry(), RequestID: q.id, Attempt: len(q.attempts), Options: o,
+		Key: q.key, Expiry: q.expiry(), RequestID: q.id, Attempt: len(q.attempts), Since: q.since(), Options: o,
 		Update: &crdt.Update{Operation: parsed, Context: clock, HasContext: q.source != nil},
 	})
 	return result.Receipt, err
