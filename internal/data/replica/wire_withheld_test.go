@@ -30,7 +30,7 @@ func TestOnlyLargeObjectsAreWithheld(t *testing.T) {
 	for size, isLarge := range map[int]bool{1: false, valuesize.MaxOrdinary: false, valuesize.MaxOrdinary + 1: true} {
 		o := vclock.Record{}.Put(vclock.Write{Value: make([]byte, size)}, vclock.NewActors(1)).Object
 		for _, mayWithhold := range []bool{false, true} {
-			got := newReadReply(quorum.Read{MayWithhold: mayWithhold}, o, false)
+			got := newReadReply(quorum.Read{MayWithhold: mayWithhold}, o, recollection{})
 			want := isLarge && mayWithhold
 			if got.Withheld != want || got.Object.Missing() != want || got.Missing || got.Digest != o.Digest() {
 				t.Errorf("%d bytes with MayWithhold %v: Withheld is %v, and Missing is %v", size, mayWithhold, got.Withheld, got.Missing)
