@@ -94,10 +94,12 @@ func TestForwardRoundTrip(t *testing.T) {
 	perZone.Zone, preferred.Zone, preferred.PreferLocal = "east", "west", true
 	repeat := newForwardedPut()
 	repeat.IsRepeat = true
+	timed := repeat
+	timed.Since = 1_800_000_000_000
 	wanting := newForwardedPut()
 	wanting.WantedR = quorum.LevelEachQuorum
 	wanting.WantedW = 3
-	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred, repeat, wanting} {
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred, repeat, timed, wanting} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
@@ -205,4 +207,23 @@ func FuzzDecoders(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestDoubtsAboutARepeatCrossTheWire(t *testing.T) {
+	read := quorum.Read{Target: quorum.Target{Name: newForwardedPut().Key.Name()}, Did: vclock.RequestID{1}, Since: 1_800_000_000_000}
+	if got, err := decodeRead(encodeRead(read), 0); err != nil || !reflect.DeepEqual(got, read) {
+		t.Errorf("got %+v and %v", got, err)
+	}
+
+	for _, reply := range []quorum.ReadReply{{}, {Did: true}, {MayHaveForgotten: true}} {
+		got, err := decodeReadReply(transport.Join(encodeReadReply(reply, true, true)), true, true)
+		if err != nil || !reflect.DeepEqual(got, reply) {
+			t.Errorf("got %+v and %v, want %+v", got, err, reply)
+		}
+	}
+
+	refusal := &quorum.RefusedError{Reason: quorum.Forgotten, Text: "why"}
+	if _, got, err := decodeResult(encodeErrorResult(refusal)); err != nil || !reflect.DeepEqual(got, refusal) {
+		t.Errorf("got %+v and %v", got, err)
+	}
 }
