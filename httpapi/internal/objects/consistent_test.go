@@ -169,6 +169,37 @@ func TestOutcomesOfFailedWrites(t *testing.T) {
 	}
 }
 
+func TestTimeOfAnIDReachesTheKey(t *testing.T) {
+	createdAt := time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+	id := fmt.Sprintf("%012x8ca79e%014x", createdAt.UnixMilli(), 1)
+	since := createdAt.Add(-vclock.ClientClockMargin).UnixMilli()
+
+	for _, test := range []struct {
+		header, id string
+		want       int64
+	}{
+		{"X-Cartwheel-Request-Id", id, since},
+		{"Idempotency-Key", id, since},
+		{"Idempotency-Key", id + "00", 0},
+		{"Idempotency-Key", id[:31] + "x", 0},
+		{"X-Cartwheel-Request-Id", strings.Replace(id, "8ca79e", "7ca79e", 1), 0},
+	} {
+		f := NewRegisterAPI(t)
+		var got []int64
+		f.OnDo = func(q cas.Request) (cas.Response, error) {
+			got = append(got, q.Since)
+			return cas.Response{Result: register.Result{Outcome: register.Forgotten}}, nil
+		}
+
+		for _, method := range []string{"PUT", "DELETE"} {
+			WantResponse(t, f.Write(method, ConsistentKey, "1", test.header, test.id), 409, "-")
+		}
+		if len(got) != 2 || got[0] != test.want || got[1] != test.want {
+			t.Errorf("%s: %s gives the times %v, want %d", test.header, test.id, got, test.want)
+		}
+	}
+}
+
 func TestOnlyAValidWriteCreatesTheConsistentType(t *testing.T) {
 	f := NewRegisterAPI(t)
 	batch := func(lines string) *http.Response {

@@ -252,6 +252,7 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 	default: // A delete of a missing key stores nothing, but a value that has already expired acts as a tombstone.
 		request.Value.Expiry = 1
 	}
+	request.Value.Time = k.Object.LatestTime() // The key then knows that it lacks the requests up to this time.
 	if policy.hasLiveValue(&current) {
 		request.Conditions = []register.Condition{{Versions: []uint64{current.Version}}}
 	}

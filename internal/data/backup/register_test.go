@@ -153,6 +153,24 @@ func testPrepareRegisters(t *testing.T) {
 	}
 }
 
+// The time tells the key that its request table lacks the writes in the backup.
+func TestRestoreOfARegisterCarriesTheSavedTime(t *testing.T) {
+	savedAt := vclock.TimeOf(time.UnixMilli(1234))
+	value, tombstone := registerEntry("locks", 9), registerEntry("locks", 9)
+	tombstone.Object.Siblings[0].Deleted = true
+
+	for _, saved := range []archive.Entry{value, tombstone} {
+		saved.Object.Siblings[0].Time = savedAt
+		f := &fakeLinearizable{result: register.Result{Outcome: register.Applied}}
+		restore := pageRestore{Service: New(Config{Linearizable: f})}
+
+		_, err := restore.restoreRegister(t.Context(), &restorePolicy{}, savedRegister{saved, registerEntry("locks", 7).Object})
+		if err != nil || len(f.requests) != 1 || f.requests[0].Value.Time != savedAt {
+			t.Errorf("the restore has sent %+v with the error %v, want the time %v", f.requests, err, savedAt)
+		}
+	}
+}
+
 // A client may write a key after the restore has read it.
 func TestRestoreOfARegisterIsConditional(t *testing.T) {
 	saved, older := registerEntry("locks", 9), registerEntry("locks", 7)

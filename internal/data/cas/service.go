@@ -101,6 +101,7 @@ type Request struct {
 	Conditions []register.Condition // at most register.MaxConditions; only for writes
 	ID         vclock.RequestID     // zero if the client never retries
 	Attempt    int                  // 1 for the client's first attempt, and so on; 0 if unknown
+	Since      int64                // the result of vclock.RequestID.Since for the id that the client has sent
 	Timeout    time.Duration
 }
 
@@ -140,6 +141,22 @@ func (e *UnavailableError) Unwrap() []error { return e.Causes }
 // that are more recent than that, it cannot rule out that the first attempt was one of them.
 const retryWindow = time.Minute
 
+// isCertainRetry reports whether the client has sent the write before. The first attempt with a timed id always has a number.
+func (r *Request) isCertainRetry() bool {
+	kind := attempt.Of(r.Attempt)
+	return kind == attempt.CertainRetry || kind == attempt.PossibleRetry && r.Since != 0
+}
+
+// earliestStamp returns the earliest stamp that another attempt of a retry may have. A timed id can only widen the
+// retryWindow, so that a prompt retry is safe even if the client's clock is ahead.
+func (r *Request) earliestStamp(now time.Time) int64 {
+	earliest := max(1, now.Add(-retryWindow).UnixMilli())
+	if r.Since == 0 {
+		return earliest
+	}
+	return min(earliest, r.Since)
+}
+
 // Do runs a request. Every error is an *UnavailableError.
 func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	start := time.Now()
@@ -171,8 +188,8 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 		return s.submit(ctx, r.Key, request, deadline)
 	case r.ID == vclock.RequestID{}:
 		request.ID = vclock.NewRequestID()
-	case attempt.Of(r.Attempt) == attempt.CertainRetry:
-		request.MayBeRepeated, request.Since = true, max(1, now.Add(-retryWindow).UnixMilli())
+	case r.isCertainRetry():
+		request.MayBeRepeated, request.Since = true, r.earliestStamp(now)
 	default:
 		request.MayBeRepeated = attempt.Of(r.Attempt) != attempt.First
 	}

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/register"
 	"cartwheel/storage"
+	"cartwheel/vclock"
 )
 
 func isSubmitTo(n *testNode) func(message) bool {
@@ -335,5 +336,46 @@ func TestFailoverOfAForgottenRetry(t *testing.T) {
 		c.setFault(fault{dropRequest: true}, isSubmitTo(first))
 		client.do(withID(create, 1, 0)).must(t, register.Forgotten)
 		client.do(withID(create, 2, 1)).must(t, register.Refused)
+	})
+}
+
+// timed returns r with an id that its client has created at the given time.
+func timed(r Request, createdAt time.Time) Request {
+	r.Since = createdAt.Add(-vclock.ClientClockMargin).UnixMilli()
+	return r
+}
+
+func TestLateRetryWithTimedIDIsNotAppliedAgain(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, second, _ := c.owners()
+		createdAt := time.Now()
+		second.do(timed(withID(put("old"), 1, 1), createdAt)).must(t, register.Applied)
+		for range register.TableSize {
+			first.do(put("later")).must(t, register.Applied)
+		}
+		time.Sleep(2 * retryWindow)
+
+		for _, attempt := range []int{0, 2} {
+			second.do(timed(withID(put("old"), 1, attempt), createdAt)).must(t, register.Forgotten)
+		}
+		second.do(get()).mustRead(t, "later")
+
+		// The first attempt of a recent write has never arrived, and another client's clock is a year behind.
+		second.do(timed(withID(put("recent"), 2, 2), time.Now())).must(t, register.Applied)
+		second.do(timed(withID(put("slow"), 3, 1), time.Now().AddDate(-1, 0, 0))).must(t, register.Applied)
+	})
+}
+
+func TestPromptRetryIsSafeIfTheClientsClockIsAhead(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, _, _ := c.owners()
+		createdAt := time.Now().Add(10 * time.Second)
+		first.do(withID(put("old"), 1, 1)).must(t, register.Applied)
+		for range register.TableSize {
+			first.do(put("later")).must(t, register.Applied)
+		}
+		time.Sleep(20 * time.Second)
+
+		first.do(timed(withID(put("old"), 1, 2), createdAt)).must(t, register.Forgotten)
 	})
 }

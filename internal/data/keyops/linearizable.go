@@ -73,7 +73,7 @@ func (op *Op) runLinearizable(ctx context.Context) (err error) {
 	case response.Outcome == register.Read:
 		op.showVersion(&r.View, response.Version, response.Value)
 	case response.Outcome != register.Applied:
-		return op.failLinearizableWrite(response, conditions)
+		return op.failLinearizableWrite(response, conditions, request.Since != 0)
 	case op.Action == Put:
 		value := op.storedValue(ctx, request.Value, response.Version)
 		op.showVersion(&r.View, response.Version, &value)
@@ -94,6 +94,7 @@ func (op *Op) prepareLinearizableWrite(q *cas.Request) (conditions VersionCondit
 	if conditions, err = op.Source.VersionConditions(); err != nil {
 		return conditions, err
 	}
+	q.Since = op.since()
 	if op.Action == Delete {
 		q.Kind = register.Delete
 		op.applyIdempotencyKey(purposeDelete)
@@ -169,14 +170,14 @@ func (op *Op) storedValue(ctx context.Context, value register.Value, version uin
 }
 
 // failLinearizableWrite sets the outcome of a write that the key has not applied, and returns its error.
-func (op *Op) failLinearizableWrite(result cas.Response, conditions VersionConditions) error {
+func (op *Op) failLinearizableWrite(result cas.Response, conditions VersionConditions, isTimed bool) error {
 	op.Result.Outcome = OutcomeNotApplied
 	switch result.Outcome {
 	case register.NotFound:
 		op.showVersion(&op.Result.View, 0, nil)
 		return ErrNotFound
 	case register.Refused:
-		return op.refusalError(conditions, result.Condition, op.Result.Version)
+		return op.refusalError(conditions, result.Condition, isTimed)
 	case register.Reused:
 		if result.MayBeApplied {
 			op.Result.Outcome = OutcomeUnknown
@@ -187,15 +188,14 @@ func (op *Op) failLinearizableWrite(result cas.Response, conditions VersionCondi
 	op.Result.Outcome = OutcomeUnknown // The key reports register.Forgotten.
 	text := "the outcome of this write is unknown: it may repeat an earlier attempt, " +
 		"and the key no longer remembers whether that attempt was applied; read the key, and decide whether to write again with a new id\n"
-	if op.mayBeRetry() && attempt.Of(op.Attempt) == attempt.PossibleRetry {
+	if !isTimed && op.mayBeRetry() && attempt.Of(op.Attempt) == attempt.PossibleRetry {
 		text += "To get a definite response to a first attempt, send it with X-Cartwheel-Attempt: 1.\n"
 	}
 	return reject(Conflict, text)
 }
 
-// refusalError returns the error for a write whose condition with the given index does not hold. version is "" if the key
-// has no value.
-func (op *Op) refusalError(conditions VersionConditions, condition int, version string) error {
+// refusalError returns the error for a write whose condition with the given index does not hold.
+func (op *Op) refusalError(conditions VersionConditions, condition int, isTimed bool) error {
 	code := ConditionFailed
 	if condition < len(conditions.codes) {
 		code = conditions.codes[condition]
@@ -204,11 +204,11 @@ func (op *Op) refusalError(conditions VersionConditions, condition int, version 
 		return errContextRequired
 	}
 	text := "precondition failed: the key has no value"
-	if version != "" {
-		text = "precondition failed: the key has version " + version
+	if op.Result.Version != "" {
+		text = "precondition failed: the key has version " + op.Result.Version
 	}
 	text += ", so the write was not applied; read the key, and decide whether to write again\n"
-	if op.mayBeRetry() {
+	if op.mayBeRetry() && !isTimed {
 		text += "This does not rule out an earlier attempt whose id has expired, after 5 minutes or after a day for an Idempotency-Key.\n"
 	}
 	if conditions.HasInvalidTag {

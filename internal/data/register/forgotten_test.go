@@ -34,3 +34,34 @@ func TestAttemptThatMayHaveBeenAppliedIsNotEvaluatedAgain(t *testing.T) {
 		}
 	}
 }
+
+// The key has been reaped and written again, so its table has never forgotten anything.
+func TestTableProvesNothingAboutRetryThatMayPredateReaping(t *testing.T) {
+	state := State{Version: 9, Value: &Value{}}
+	now := floorEpoch
+	oldest := now.Add(-entryLife).UnixMilli() + 1
+
+	for name, test := range map[string]struct {
+		since      int64
+		conditions []Condition
+		want       Outcome
+	}{
+		"a recent retry":               {oldest, nil, Applied},
+		"an old retry":                 {oldest - 1, nil, Forgotten},
+		"a recent refusal":             {oldest, []Condition{ifMatch(7)}, Refused},
+		"an old refusal":               {oldest - 1, []Condition{ifMatch(7)}, Forgotten},
+		"a version that is still true": {1, []Condition{ifMatch(9)}, Applied},
+	} {
+		request := Request{Kind: Put, Stamp: now.UnixMilli(), Since: test.since, MayBeRepeated: true, Conditions: test.conditions}
+		if got, _ := state.evaluate(&request); got.Outcome != test.want {
+			t.Errorf("%s: the result is %+v, want the outcome %d", name, got, test.want)
+		}
+	}
+}
+
+func TestTableIsKeptForTheEntriesThatHaveLeftIt(t *testing.T) {
+	displaced := table{entries: []tableEntry{{stamp: 100}}, leftStamp: 200}
+	if got, want := displaced.lastExpiry(), 200+entryLife.Milliseconds(); got != want {
+		t.Errorf("the table is kept until %d, want %d", got, want)
+	}
+}

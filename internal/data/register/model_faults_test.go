@@ -1,6 +1,10 @@
 package register
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"cartwheel/vclock"
+)
 
 // progress is how far a recovery, a membership change or a round of reaping has come.
 type progress struct {
@@ -246,4 +250,32 @@ func (m *model) endGracePeriod(w world) {
 	}
 	w.reaping = progress{stage: dropping, number: w.reaping.number}
 	m.emit(&w, "the grace period ends", 0, 0, 0)
+}
+
+// restore backs up a value that all owners have, and writes it to a cluster that knows nothing else of the key.
+func (m *model) restore(w world) {
+	saved := w.stores[nodeA].state
+	isSettled := w.stores[nodeB].state == saved && w.stores[nodeC].state == saved
+	if w.recovery.stage == recovered || !isSettled || saved == m.firstState {
+		return
+	}
+
+	request := Request{Kind: Put, ID: vclock.RequestID{maxRequests + 1}, Stamp: modelTime.UnixMilli(), Value: *m.state(saved).Value}
+	next, _ := State{}.Next(StartOfRound(uint64(w.highestRound())+1), []*Request{&request}, modelTime)
+	switch m.without {
+	case restoreForgetsStamps:
+		next.table.leftStamp = 0
+	case restoreForgetsVersions:
+		next.table.leftVersion = 0
+	}
+
+	restored := m.intern(next)
+	clear(w.sent[:])
+	for _, n := range firstOwners.members() {
+		m.endRunsAt(&w, n)
+		w.stores[n] = store{}
+		m.accept(&w, n, restored)
+	}
+	w.recovery.stage = recovered
+	m.emit(&w, "a restore creates %s in an empty cluster", 0, 0, restored)
 }

@@ -265,9 +265,16 @@ func (m *model) decide(k decisionKey) decisionID {
 		if at.lateClock {
 			now = lateTime
 		}
+		now = now.Add(at.age)
+
 		var requests []*Request
 		for _, r := range at.requests {
-			requests = append(requests, m.request(r, at.retry, k.proposed))
+			request := m.request(r, at.retry, k.proposed)
+			if at.timed {
+				request.Since = request.Stamp - vclock.ClientClockMargin.Milliseconds()
+				request.Stamp = now.UnixMilli()
+			}
+			requests = append(requests, request)
 		}
 		m.weaken(&base, requests, k.readOnly, now)
 		if k.readOnly {
@@ -344,6 +351,10 @@ func (m *model) weaken(s *State, requests []*Request, readOnly bool, now time.Ti
 			r.MayBeRepeated = false
 		case m.without == retryIsForgotten && r.Since != 0:
 			r.Since = math.MaxInt64
+		case m.without == sinceComesFromID && r.Since != 0:
+			r.Since = r.Stamp - time.Minute.Milliseconds()
+		case (m.without == oldRetryIsForgotten || m.without == oldRefusalIsUnknown) && r.Since != 0:
+			r.Since = max(r.Since, now.Add(-entryLife).UnixMilli()+1)
 		}
 	}
 }

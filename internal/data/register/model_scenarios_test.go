@@ -3,6 +3,7 @@ package register
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/longtest"
 )
@@ -27,6 +28,9 @@ type attempt struct {
 	retry      bool  // the attempt is known to be a retry
 	superseded bool  // a retry has been sent, so the refusal of this attempt does not count
 	lateClock  bool  // the initial value has expired on this node's clock
+
+	timed bool          // the attempt is the client's retry with a timed id
+	age   time.Duration // how long after the first attempt that retry arrives
 }
 
 func at(node int, requests ...int) attempt { return attempt{node: node, requests: requests} }
@@ -37,6 +41,11 @@ func (a attempt) readingFirst() attempt        { a.readsFirst = true; return a }
 func (a attempt) asRetry() attempt             { a.retry = true; return a }
 func (a attempt) asSupersededAttempt() attempt { a.superseded = true; return a }
 func (a attempt) withLateClock() attempt       { a.lateClock = true; return a }
+
+func (a attempt) asTimedRetry(age time.Duration) attempt {
+	a.retry, a.timed, a.age = true, true, age
+	return a
+}
 
 type scenario struct {
 	large    bool // only the long tests search the scenario with all rules
@@ -57,6 +66,7 @@ type scenario struct {
 	nextOwners     set  // the owners after a membership change, if there is one
 	forceRemoved   set  // the owners from which the next owners do not copy
 	reaps          bool
+	restores       bool // the key may be restored once from a backup into an empty cluster
 
 	// firstWorld sets these fields.
 	firstState  stateID
@@ -138,6 +148,16 @@ var scenarios = map[string]scenario{
 	"reaping a delete": {requests: ops{opDelete, opSwap}, start: "Hvv", reaps: true,
 		attempts: []attempt{at(nodeA, 0).twice(), at(nodeB, 1)}},
 	"reaping and creators": {requests: ops{opCreate, opCreate}, start: "ttt", reaps: true, attempts: []attempt{at(nodeA, 0), at(nodeB, 1)}},
+	"timed retry": {requests: ops{opPut, opPut}, start: "Hvv", tinyTable: true,
+		attempts: []attempt{at(nodeA, 0).asSupersededAttempt(), at(nodeA, 1), at(nodeB, 0).asTimedRetry(2 * time.Minute)}},
+	"put after reaping": {requests: ops{opPut, opDelete}, start: "Hvv", reaps: true,
+		attempts: []attempt{at(nodeA, 0).asSupersededAttempt(), at(nodeA, 1), at(nodeB, 0).asTimedRetry(entryLife).following(0, 1)}},
+	"swap after reaping": {requests: ops{opSwap, opGet, opDelete}, start: "Hvv", reaps: true,
+		attempts: []attempt{at(nodeA, 0).asSupersededAttempt(), at(nodeA, 1, 2), at(nodeB, 0).asTimedRetry(entryLife).following(0, 1)}},
+	"put after a restore": {requests: ops{opPut, opPut}, start: "Hvv", restores: true,
+		attempts: []attempt{at(nodeA, 0).asSupersededAttempt(), at(nodeA, 1), at(nodeB, 0).asTimedRetry(time.Second).following(0, 1)}},
+	"swap after a restore": {requests: ops{opSwap}, start: "Hvv", restores: true,
+		attempts: []attempt{at(nodeA, 0).asSupersededAttempt(), at(nodeB, 0).asTimedRetry(time.Second).following(0)}},
 
 	"race": {large: true, requests: ops{opCreate, opCreate, opGet},
 		attempts: []attempt{at(nodeA, 0).twice(), at(nodeB, 1).twice(), at(anywhere, 2)}},
@@ -224,6 +244,11 @@ const (
 	reapOnlyClean
 	gracePeriod
 	keepTombstoneForRetries
+	sinceComesFromID
+	oldRetryIsForgotten
+	oldRefusalIsUnknown
+	restoreForgetsStamps
+	restoreForgetsVersions
 	ruleCount
 
 	ownFloor // not needed; see TestOwnFloorIsRedundant
@@ -271,6 +296,11 @@ var variants = [ruleCount]struct{ instead, scenario string }{
 	reapOnlyClean:               {"a tombstone that is not clean is reaped", "reap"},
 	gracePeriod:                 {"older proposals arrive after the drop", "reaping a delete"},
 	keepTombstoneForRetries:     {"a tombstone is reaped with a live request table", "reaping a delete"},
+	sinceComesFromID:            {"a retry is assumed to come within a minute", "timed retry"},
+	oldRetryIsForgotten:         {"an empty table proves that an old retry is new", "put after reaping"},
+	oldRefusalIsUnknown:         {"an empty table proves that an old retry has failed", "swap after reaping"},
+	restoreForgetsStamps:        {"the table of a restored key proves that a retry is new", "put after a restore"},
+	restoreForgetsVersions:      {"the table of a restored key proves that a retry has failed", "swap after a restore"},
 }
 
 func TestEveryHistoryIsLinearizable(t *testing.T) {

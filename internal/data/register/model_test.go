@@ -18,7 +18,7 @@ import (
 //	model_scenarios_test.go  the scenarios, the rules, and the tests
 //	model_acceptor_test.go   the steps of a store
 //	model_proposer_test.go   the steps of a request
-//	model_faults_test.go     recovery, membership changes and reaping
+//	model_faults_test.go     recovery, membership changes, reaping and restores
 //	model_history_test.go    the specification
 
 const (
@@ -160,6 +160,9 @@ func (m *model) successors(w *world) []step {
 	}
 	if m.reaps {
 		m.advanceReaping(w)
+	}
+	if m.restores {
+		m.restore(*w)
 	}
 	return m.steps
 }

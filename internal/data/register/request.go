@@ -50,7 +50,7 @@ const MaxConditions = 8
 // Request is one attempt of a client's request. A Get uses only Kind.
 type Request struct {
 	Kind       Kind
-	Value      Value // for a Put
+	Value      Value // for a Put; only a restore sets Value.Time, also in a Delete
 	Conditions []Condition
 	ID         vclock.RequestID // the same in all attempts, and not zero
 
@@ -66,6 +66,9 @@ type Request struct {
 	// Proposed says that the proposer has already included this attempt in a proposal, which may yet be chosen.
 	Proposed bool
 }
+
+// isRestore reports whether the request writes a state from a backup. A client's value has no time until it is proposed.
+func (r *Request) isRestore() bool { return r.Value.Time != 0 }
 
 // Outcome is what happened to a request. The numbers are part of the protocol and of the stored format.
 type Outcome uint8
@@ -189,6 +192,9 @@ func (s State) next(after Ballot, requests []*Request, now time.Time, tableSize 
 			}
 			write(v)
 			result.Version = s.Version
+			if r.isRestore() {
+				s.table.forgetRestored(r, s.Version)
+			}
 		}
 		if results[i] = result; isNew {
 			s.table.add(r, result)

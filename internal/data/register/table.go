@@ -82,6 +82,12 @@ func (t *table) add(r *Request, result Result) {
 	})
 }
 
+// mayPredateReaping reports whether an earlier attempt may be so old that its table has been reaped with the key. The key's
+// present table cannot show that, because it has started empty.
+func (r *Request) mayPredateReaping() bool {
+	return r.Since != 0 && r.Since <= r.Stamp-entryLife.Milliseconds()
+}
+
 // mayHaveForgotten reports whether another attempt of a request that is not in the table may have had an entry.
 func (t *table) mayHaveForgotten(r *Request) bool {
 	// A write that requires a certain version creates a later one. If no later version has left the table, no attempt was
@@ -95,6 +101,9 @@ func (t *table) mayHaveForgotten(r *Request) bool {
 	if r.Since != 0 && r.Since < r.Stamp && slices.ContainsFunc(r.Conditions, Condition.requiresOneVersion) {
 		return true
 	}
+	if r.mayPredateReaping() {
+		return true
+	}
 	// In the first case, this attempt was delayed, and its retry has overtaken it. The other cases are the usual ones: an
 	// earlier attempt, or an earlier proposal of this attempt, is older than what the table holds.
 	return r.Stamp <= t.leftRetryStamp || r.Since != 0 && r.Since <= t.leftStamp || r.Proposed && r.Stamp <= t.leftStamp
@@ -103,6 +112,9 @@ func (t *table) mayHaveForgotten(r *Request) bool {
 // mayHaveApplied reports whether one of the writes that have left the table may be an earlier attempt by the client. It is
 // stricter than mayHaveForgotten, because it decides only how a failure is reported, and never prevents a write.
 func (t *table) mayHaveApplied(r *Request, current *Value) bool {
+	if r.mayPredateReaping() {
+		return true
+	}
 	if !r.MayBeRepeated || r.Since == r.Stamp || t.leftVersion == 0 {
 		return false
 	}
@@ -131,7 +143,11 @@ func lifetime(lasting bool) int64 {
 // expiry returns when the entry leaves the table at the latest, in Unix milliseconds.
 func (e *tableEntry) expiry() int64 { return e.stamp + lifetime(e.lasting) }
 
+// lastExpiry returns the time until which the table must be kept. mayPredateReaping relies on the entries that have left it too.
 func (t *table) lastExpiry() (last int64) {
+	if t.leftStamp != 0 {
+		last = t.leftStamp + entryLife.Milliseconds()
+	}
 	for i := range t.entries {
 		last = max(last, t.entries[i].expiry())
 	}
@@ -161,6 +177,13 @@ func (t *table) forget(e *tableEntry) {
 	if e.outcome == Applied {
 		t.leftVersion = max(t.leftVersion, e.version)
 	}
+}
+
+// forgetRestored records that a restore has created the given version. The backup's requests are not in the table.
+func (t *table) forgetRestored(r *Request, version uint64) {
+	savedAt := min(r.Value.Time.Wall().UnixMilli(), r.Stamp)
+	t.leftStamp = max(t.leftStamp, savedAt)
+	t.leftVersion = max(t.leftVersion, version-1)
 }
 
 // The header of a state has this layout. Integers are varints unless a size in bytes is given. The version and the stamp
