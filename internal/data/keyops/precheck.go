@@ -62,6 +62,8 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		got, seen, err = op.findValuesToReplace(ctx, &read, got, err)
 	}
 	switch {
+	case err != nil && op.describeWrite().MayRepeatPost() && op.describeWrite().IsCertainRetry:
+		return writeNew, got, errRetryUnconfirmed
 	case err != nil && read.Tolerates(err):
 		reliesOnOwner := why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy
 		if op.describeWrite().MayRepeatPost() {

@@ -44,7 +44,7 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 	}
 }
 
-func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
+func TestOnlyNumberedRetryOfPostNeedsOwners(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
 		for _, sinceCut := range longtest.SampleOf([]time.Duration{3 * time.Second}, time.Minute) {
@@ -59,6 +59,12 @@ func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 							env.Net.Partition([]string{owner.Host()}, []string{nodes[3].Host(), nodes[4].Host()})
 						}
 						time.Sleep(sinceCut)
+						if attempt == "second" {
+							refusal := nodes[4].Want(503, "POST", "/v1/buckets/b/keys", "1", headers...)
+							nodetest.WantContains(t, refusal, "too few owners replied to apply it safely")
+							return
+						}
+
 						retry := nodes[4].Want(201, "POST", "/v1/buckets/b/keys", "1", headers...)
 						nodetest.WantContains(t, retry, "could not look for an earlier attempt")
 					})
