@@ -62,6 +62,8 @@ type BatchOp struct {
 	IfNoneMatch string
 }
 
+func (op BatchOp) hasCallersID() bool { return op.RequestID != "" }
+
 // BatchResult is the result of one [BatchOp].
 type BatchResult struct {
 	Key Key
@@ -124,6 +126,13 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	if opts.ReadLimit > 0 && b.hasWrites(0, len(ops)) {
 		return nil, fmt.Errorf("client: a batch with a ReadLimit must have only gets: %w", ErrBadRequest)
 	}
+
+	// One attempt number covers all lines of a request, and a caller's id rules out the number 1.
+	newID := newTimedID
+	if slices.ContainsFunc(ops, BatchOp.hasCallersID) {
+		newID = NewRequestID
+	}
+
 	for i, op := range ops {
 		r := &b.results[i]
 		r.Key = bucket.Key(op.Key)
@@ -132,7 +141,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 		}
 		if op.Kind != BatchGet {
 			if r.RequestID = op.RequestID; r.RequestID == "" {
-				r.RequestID = NewRequestID()
+				r.RequestID = newID()
 			}
 		}
 		b.lines[i], err = op.encodeLine(r.RequestID, b.isV1())
@@ -295,7 +304,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	switch {
 	case isRetry, slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):
 		header.Set(headerAttempt, "2")
-	case !slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.RequestID != "" }):
+	case !slices.ContainsFunc(b.ops[from:end], BatchOp.hasCallersID):
 		header.Set(headerAttempt, "1")
 	}
 	resp, err := b.c.do(ctx, call{

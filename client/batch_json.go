@@ -211,10 +211,13 @@ func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchK
 	}
 	r.Object, r.Err = a.toObject(resp, r.Key, kind)
 	switch {
+	case r.Err != nil && kind != BatchGet && a.toResponse(resp).isForgotten():
+		isLinearizable := resp.linearizable || a.toResponse(resp).isLinearizable()
+		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err, Linearizable: isLinearizable, Forgotten: true}
 	case r.Err != nil && kind == BatchUpdate && a.toResponse(resp).leavesUpdateUnknown():
 		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err}
 	case r.Err != nil && kind != BatchGet && (a.Outcome != "" || resp.linearizable) && a.toResponse(resp).leavesWriteUnknown():
-		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err, Linearizable: true, Forgotten: a.toResponse(resp).isForgotten()}
+		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err, Linearizable: true}
 	case r.Err == nil && (kind == BatchUpdate || a.Type != ""):
 		r.Typed = &TypedValue{
 			Type: a.Type, JSON: json.RawMessage(a.Value), Context: a.Context, Expires: a.Expires,

@@ -311,7 +311,7 @@ func parseEndpoint(s string) (string, error) {
 }
 
 // NewRequestID returns a new random request id of 32 hexadecimal digits, for use in
-// [PutOptions.RequestID].
+// [PutOptions.RequestID]. The id has no time in it, so it can be stored long before its first use.
 func NewRequestID() string {
 	var id [16]byte
 	// crypto/rand.Read never returns an error. It crashes the program if the system has no

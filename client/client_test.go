@@ -133,14 +133,14 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 	id := strings.Repeat("0a", 16)
 	_, _ = c.Put(ctx, key, client.Value{ContentType: "a/b", Meta: map[string]string{"x": "y"}, Extra: http.Header{"link": {"<l>"}}},
 		client.PutOptions{Quorum: q, Context: "ctx", ReturnBody: true, RequestID: id})
-	check("put", "PUT", "dw=all&node_confirms=2&pw=quorum&returnbody=true&sloppy_quorum=false&timeout=1500&w=2", map[string]string{
+	check("put", "POST", "dw=all&node_confirms=2&pw=quorum&returnbody=true&sloppy_quorum=false&timeout=1500&w=2", map[string]string{
 		"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id, "Content-Type": "a/b", "X-Riak-Meta-X": "y", "Link": "<l>"})
 	_, _ = c.Delete(ctx, key, client.DeleteOptions{Context: "ctx", RequestID: id, Quorum: client.Quorum{RW: "all"}})
 	check("delete", "DELETE", "rw=all&timeout=300000", map[string]string{"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id})
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{})
-	check("put of an unset value", "PUT", "timeout=300000", map[string]string{"Content-Type": ""})
+	check("put of an unset value", "POST", "timeout=300000", map[string]string{"Content-Type": ""})
 	_, _ = c.Put(ctx, key, client.Value{Body: []byte{}}, client.PutOptions{Quorum: client.Quorum{R: "1"}})
-	check("put without a context", "PUT", "r=1&timeout=300000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
+	check("put without a context", "POST", "r=1&timeout=300000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
 	if len(got.Header.Get("X-Cartwheel-Request-Id")) != 32 {
 		t.Errorf("a put without an id sent %q", got.Header.Get("X-Cartwheel-Request-Id"))
 	}

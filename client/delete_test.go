@@ -40,7 +40,8 @@ func TestWriteWithoutAContextIsOneRequestForEachAttempt(t *testing.T) {
 				_, err = c.Delete(t.Context(), key, client.DeleteOptions{})
 			}
 
-			want := []string{name + " /v1/ 1", name + " /v1/ 2"}
+			method := map[string]string{"put": "post", "delete": "delete"}[name]
+			want := []string{method + " /v1/ 1", method + " /v1/ 2"}
 			if err != nil || !slices.Equal(sent, want) || len(ids) != 1 || ids[""] {
 				t.Errorf("sent %q with the ids %v, and got %v; want %q", sent, ids, err, want)
 			}

@@ -132,7 +132,10 @@
 // says for how long the cluster recognizes such a retry.
 //
 // If no attempt succeeded but one of them may have been executed, the error is an
-// [*IndeterminateError]. You can safely repeat the write with the identifier in that error.
+// [*IndeterminateError]. You can safely repeat the write with the identifier in that error. An id
+// that the client has generated contains its time, so a node refuses a retry whose first attempt it
+// may have forgotten. The error then has [IndeterminateError.Forgotten] set, and you must read the key
+// and decide.
 //
 // # Slow and unresponsive endpoints
 //

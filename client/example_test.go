@@ -22,7 +22,7 @@ func exampleCluster() *httptest.Server {
 			w.Header().Del("X-Riak-Vclock")
 			w.WriteHeader(http.StatusNotFound)
 			_, _ = io.WriteString(w, "not found\n")
-		case r.Method == http.MethodPut:
+		case r.Method == http.MethodPost:
 			body, _ := io.ReadAll(r.Body)
 			resolved = string(body)
 			w.WriteHeader(http.StatusNoContent)

@@ -71,7 +71,7 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 	if key == "" {
 		request := id.requestID
 		if request == "" {
-			request = NewRequestID()
+			request = newTimedID()
 			h.Set(headerAttempt, "1") // a new id cannot have been sent before
 		}
 		if request = withoutDashes(request); !isRequestID(request) {

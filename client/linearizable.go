@@ -15,6 +15,7 @@ const ConsistencyLinearizable = "linearizable"
 const (
 	headerVersion = "X-Cartwheel-Version"
 	// headerOutcome accompanies a failed write in a consistent type, and describes only that attempt.
+	// In other types, it accompanies only a write that the key may have forgotten.
 	headerOutcome     = "X-Cartwheel-Outcome"
 	outcomeNotApplied = "not-applied"
 	outcomeUnknown    = "unknown"
@@ -99,7 +100,16 @@ func (r *response) outcome() string {
 
 // isLinearizable reports whether the response shows that the bucket type is consistent.
 func (r *response) isLinearizable() bool {
-	return r.header.Get(headerOutcome) != "" || r.receipt().Consistency == ConsistencyLinearizable
+	return r.hasLinearizableOutcome() || r.receipt().Consistency == ConsistencyLinearizable
+}
+
+// hasLinearizableOutcome reports whether the response has an outcome that only a consistent type reports. Any key can
+// forget a write, so only the receipt shows the type in that case.
+func (r *response) hasLinearizableOutcome() bool {
+	if r.isForgotten() {
+		return r.receipt().Consistency == ConsistencyLinearizable
+	}
+	return r.header.Get(headerOutcome) != ""
 }
 
 // isForgotten reports whether the key no longer remembers if an earlier attempt was applied.

@@ -72,7 +72,7 @@ func (n *registerNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	n.mu.Lock()
-	if n.hang && r.Method == http.MethodPut {
+	if n.hang && r.Method == http.MethodPost {
 		n.mu.Unlock()
 		<-r.Context().Done()
 		return

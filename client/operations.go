@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,8 +134,12 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 	if err != nil {
 		return Key{}, nil, err
 	}
+	if opts.IdempotencyKey == "" && opts.RequestID == "" {
+		opts.RequestID = newTimedID()
+		opts.FirstAttempt = true
+	}
 	if opts.IdempotencyKey == "" { // with an idempotency key, a retry returns the key of the first attempt
-		opts.IdempotencyKey, opts.RequestID = cmp.Or(opts.RequestID, NewRequestID()), ""
+		opts.IdempotencyKey, opts.RequestID = opts.RequestID, ""
 	}
 	resp, err := c.writeValue(ctx, http.MethodPost, path+"/keys", Key{}, value, opts)
 	if err != nil {
@@ -213,8 +216,13 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	if body == nil {
 		body = []byte{} // a nil body would mean that the request has no body
 	}
+
+	isPut := method == http.MethodPut
+	if v1 {
+		method = http.MethodPost // By default, nginx repeats a PUT at another node, and hides that from the client.
+	}
 	return c.do(ctx, call{
-		method: method, path: path, v1: v1, query: query, header: header,
+		method: method, isPut: isPut, path: path, v1: v1, query: query, header: header,
 		accept: acceptValues, body: body, timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 }
@@ -237,7 +245,8 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 
 	// A node reads a majority in order to recognize a repeated delete. A delete with a context is safe to repeat anyway.
 	isNew := opts.FirstAttempt || opts.RequestID == "" && opts.IdempotencyKey == ""
-	if !isNew || opts.Context != "" || !opts.asksForOneReplica() || !missedReadQuorum(err) {
+	_, mayBeApplied := errors.AsType[*IndeterminateError](err) // A newly read context could then cover later writes.
+	if !isNew || mayBeApplied || opts.Context != "" || !opts.asksForOneReplica() || !missedReadQuorum(err) {
 		return receipt, err
 	}
 
@@ -279,10 +288,11 @@ func (c *Client) sendDelete(ctx context.Context, key Key, opts DeleteOptions) (R
 	if opts.FirstAttempt {
 		header.Set(headerAttempt, "1")
 	}
-	resp, err := c.do(ctx, call{
+	cl := call{
 		method: http.MethodDelete, path: path, v1: !c.usesRiakPaths, query: opts.addWriteGuard(opts.queryParams()), header: header,
 		accept: "*/*", timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
-	})
+	}
+	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -293,6 +303,8 @@ func (c *Client) sendDelete(ctx context.Context, key Key, opts DeleteOptions) (R
 		return resp.receipt(), nil
 	case resp.status == http.StatusNotFound && resp.isKeyNotFound():
 		return resp.receipt(), resp.notFoundError(key)
+	case resp.followsLost && missedReadQuorum(resp.statusError()):
+		return resp.receipt(), cl.indeterminateError(resp.statusError())
 	}
 	return resp.receipt(), resp.statusError()
 }

@@ -421,7 +421,7 @@ func BenchmarkClient(b *testing.B) {
 	c := serve(b, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Riak-Vclock", "Y29udGV4dA==")
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17")
-		if r.Method == http.MethodPut {
+		if r.Method == http.MethodPost {
 			_, _ = io.Copy(io.Discard, r.Body)
 			w.WriteHeader(204)
 			return

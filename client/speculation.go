@@ -35,7 +35,7 @@ func (e *endpointPool) allowsSpeculation(cl *call) bool {
 		return true
 	case cl.header.Get(headerAttempt) != "1" || cl.header.Get(headerRequestID) == "" || cl.hasLocalQuorum():
 		return false // A conditional write has an idempotency key instead of a request id.
-	case cl.method != http.MethodPut || cl.v1 && cl.header.Get(headerContext) == "":
+	case !cl.isPut || cl.v1 && cl.header.Get(headerContext) == "":
 		return false // A late replacement, update or delete of a data type acts on the state that it finds.
 	}
 	e.mu.Lock()

@@ -30,7 +30,7 @@ type keyNode struct {
 
 func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	if r.Method == http.MethodPut {
+	if r.Method == http.MethodPost {
 		s.mu.Lock()
 		s.puts++
 		n := s.puts
@@ -49,7 +49,7 @@ func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	etag := strconv.Quote(strconv.Itoa(s.version))
-	if r.Method == http.MethodPut {
+	if r.Method == http.MethodPost {
 		match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 		if match != "" && (match != etag || len(s.values) == 0) || none == "*" && len(s.values) > 0 {
 			w.Header().Set("X-Cartwheel-Outcome", "not-applied")
@@ -133,7 +133,7 @@ func TestUpdateReturnsWhatItWrote(t *testing.T) {
 
 func TestUpdateReturnsNothingOfTheReplacedValue(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut {
+		if r.Method == http.MethodPost {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}

@@ -4,11 +4,22 @@ const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NodeBuffer = globalThis.Buffer; // Where this class exists, it converts base64 many times faster than btoa and atob.
+let prefixTime = NaN;
+let prefix = "";
 function builtInType(value) {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 function randomId() {
   return crypto.randomUUID?.().replaceAll("-", "") ?? toHex(crypto.getRandomValues(new Uint8Array(16)));
+}
+function timedId() {
+  const now = Date.now();
+  if (now !== prefixTime) {
+    prefixTime = now;
+    prefix = `${now.toString(16).padStart(12, "0")}8ca79e`;
+  }
+  const random = crypto.randomUUID?.() ?? randomId(); // The digits at both ends of a UUID are random.
+  return prefix + random.slice(0, 8) + random.slice(-6);
 }
 function toHex(bytes) {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
@@ -118,4 +129,4 @@ function proxyAdvice(target) {
   if (!path.includes("%2F")) return "";
   return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F";
 }
-module.exports = { builtInType, randomId, toHex, checkText, toUtf8, fromUtf8, fromCharset, concatBytes, toByteString, fromByteString, toBase64, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };
+module.exports = { builtInType, randomId, timedId, toHex, checkText, toUtf8, fromUtf8, fromCharset, concatBytes, toByteString, fromByteString, toBase64, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };

@@ -2,9 +2,10 @@
 "use strict";
 const { checkInteger, checkName, checkNumber } = require("./arguments.js");
 const { Call } = require("./call.js");
-const { builtInType, escapeName, formatJson, randomId, toBase64, toUtf8 } = require("./encoding.js");
+const { builtInType, escapeName, formatJson, randomId, timedId, toBase64, toUtf8 } = require("./encoding.js");
 const { encodeValue } = require("./values.js");
-const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
+const ID_LENGTH = 32;
+const METHODS = { get: "GET", put: "POST", delete: "DELETE", update: "POST" };
 const HEXADECIMAL_ID = /^[0-9a-f-]{32,36}$/i;
 const META_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 function getOperation(key, route) {
@@ -34,7 +35,7 @@ function writeOperation(op, key, options) {
     op,
     key,
     context,
-    request_id: requestId ?? randomId(),
+    request_id: requestId,
     hasNewId: requestId === undefined,
     if_match: ifVersion ? String(ifVersion) : undefined,
     if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
@@ -94,6 +95,13 @@ function attemptNumber(calls, attempt, resends) {
   if (repeatable.some(needsSearch)) return 2;
   return resends || repeatable.length > 0 || writes.length === 0 ? undefined : 1;
 }
+function identifyWrites(calls, resends) {
+  const hasCallersId = calls.some((call) => call.requestId !== undefined);
+  const newId = resends || hasCallersId ? randomId : timedId;
+  for (const call of calls) {
+    if (call.operation.hasNewId) call.requestId = call.operation.request_id = newId();
+  }
+}
 class KeyCall extends Call {
   tokens;
   form = "json";
@@ -139,27 +147,30 @@ class KeyCall extends Call {
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
       kind: `${op === "get" ? "read" : "write"} ${bucket.type}`,
       bucketPath: bucket.path,
+      isPut: op === "put",
       isRepeatableWrite: attempt === 1 && isRepeatable(operation) && !Object.values(params).includes("local_quorum"),
     };
   }
   get lineSize() {
     const { body = [] } = this.operation;
-    return 3 * this.#fields.length + Math.ceil(body.length / 3) * 4 + ',"base64":""}\n'.length;
+    const idLength = this.requestId?.length ?? ID_LENGTH;
+    return 3 * (this.#fields.length + idLength) + Math.ceil(body.length / 3) * 4 + ',"request_id":"","base64":""}\n'.length;
   }
   toLine() {
     const { body } = this.operation;
     const session = this.tokens ? `,"session":${JSON.stringify(this.#session)}` : "";
     const value = body ? `,"base64":"${toBase64(body)}"` : "";
-    return `${this.#fields}${session}${value}}\n`;
+    const id = this.isWrite ? `,"request_id":${JSON.stringify(this.requestId)}` : "";
+    return `${this.#fields}${id}${session}${value}}\n`;
   }
   get #fields() {
     if (this.#cachedFields) return this.#cachedFields;
-    const { op, key, context, request_id, if_match, if_none_match, expires, update } = this.operation;
+    const { op, key, context, if_match, if_none_match, expires, update } = this.operation;
     const { content_type, content_encoding, meta, indexes, link } = this.operation;
-    const write = { op, key, context: context || undefined, request_id, if_match, if_none_match, expires };
+    const write = { op, key, context: context || undefined, if_match, if_none_match, expires };
     const fields = Object.assign(write, { content_type, content_encoding, meta, indexes, link, update });
     this.#cachedFields = (op === "update" ? formatJson(fields) : JSON.stringify(fields)).slice(0, -1);
     return this.#cachedFields;
   }
 }
-module.exports = { getOperation, putOperation, deleteOperation, updateOperation, replacesCurrent, addsSibling, quorumParams, attemptNumber, KeyCall };
+module.exports = { getOperation, putOperation, deleteOperation, updateOperation, replacesCurrent, addsSibling, quorumParams, attemptNumber, identifyWrites, KeyCall };

@@ -3,7 +3,7 @@
 const { checkName } = require("./arguments.js");
 const { isSuccess } = require("./call.js");
 const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
-const { KeyCall, addsSibling, attemptNumber, getOperation, quorumParams, replacesCurrent } = require("./operations.js");
+const { KeyCall, addsSibling, attemptNumber, getOperation, identifyWrites, quorumParams, replacesCurrent } = require("./operations.js");
 const { readProperties } = require("./properties.js");
 const { readKeyResponse } = require("./response.js");
 const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
@@ -59,6 +59,7 @@ class RemoteBucket {
   async #runCall(call, options, extraParams) {
     const replaced = this.#session ? await this.#attachTokens(call, options.signal) : [];
     const params = Object.assign(this.#params([call], options), extraParams);
+    identifyWrites([call], this.cluster.transport.resends);
     try {
       const result = await this.#send(call, params, options.signal);
       if (!result.needsJson) return result;
@@ -74,6 +75,7 @@ class RemoteBucket {
     const replaced = this.#session ? await Promise.all(calls.map((call) => this.#attachTokens(call, signal))) : [];
     const params = this.#params(calls, options);
     if (calls.some(({ isWrite }) => !isWrite)) params.resolve = await this.readRule(signal);
+    identifyWrites(calls, this.cluster.transport.resends);
     await this.cluster.runAll(calls, this.#batchCodec(params), signal);
     calls.forEach((call, i) => this.#finish(call, replaced[i] ?? []));
     await this.#readContextsForRepeats(calls, signal);

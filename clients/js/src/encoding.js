@@ -6,6 +6,10 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NodeBuffer = globalThis.Buffer; // Where this class exists, it converts base64 many times faster than btoa and atob.
 
+// The timed ids of one millisecond share their prefix, because formatting the time is slow.
+let prefixTime = NaN;
+let prefix = "";
+
 /**
  * Returns a name such as "Date". Unlike instanceof, this function recognizes objects of another realm, as under Jest.
  * @param {unknown} value
@@ -17,6 +21,21 @@ export function builtInType(value) {
 /** Returns 32 random hexadecimal digits. Only a secure context has the faster randomUUID. */
 export function randomId() {
   return crypto.randomUUID?.().replaceAll("-", "") ?? toHex(crypto.getRandomValues(new Uint8Array(16)));
+}
+
+/**
+ * Returns the id for a write that is about to be sent as attempt 1. It has the time, a tag and random digits. From that time, a
+ * node can tell whether it may have forgotten an earlier attempt.
+ */
+export function timedId() {
+  const now = Date.now();
+  if (now !== prefixTime) {
+    prefixTime = now;
+    prefix = `${now.toString(16).padStart(12, "0")}8ca79e`;
+  }
+
+  const random = crypto.randomUUID?.() ?? randomId(); // The digits at both ends of a UUID are random.
+  return prefix + random.slice(0, 8) + random.slice(-6);
 }
 
 /** @param {Uint8Array} bytes */

@@ -42,8 +42,8 @@ export class Exchange {
    * @param {Request} request
    */
   constructor({ transport, token, timeout, hasDefaultTimeout, closed }, { url, origin, pathPrefix }, signal, request) {
-    const { method, path, params, headers, body, isFeed } = request;
-    const isLargeWrite = method === "PUT" && (body?.length ?? 0) > LARGE_WRITE_BYTES;
+    const { method, path, params, headers, body, isFeed, isPut } = request;
+    const isLargeWrite = isPut && (body?.length ?? 0) > LARGE_WRITE_BYTES;
     if (isLargeWrite && hasDefaultTimeout) timeout = LARGE_WRITE_TIMEOUT;
     if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
       throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');

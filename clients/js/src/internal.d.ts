@@ -19,6 +19,7 @@ export interface Request {
   bucketPath?: string;
   /** The write may have a speculative retry if its bucket allows that. */
   isRepeatableWrite?: boolean;
+  isPut?: boolean;
 }
 
 export interface WireRequest {

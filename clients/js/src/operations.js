@@ -2,13 +2,15 @@
 
 import { checkInteger, checkName, checkNumber } from "./arguments.js";
 import { Call } from "./call.js";
-import { builtInType, escapeName, formatJson, randomId, toBase64, toUtf8 } from "./encoding.js";
+import { builtInType, escapeName, formatJson, randomId, timedId, toBase64, toUtf8 } from "./encoding.js";
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Operation, Params, ReadForm, Request, Route } from "./internal.js" */
 
-const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
+const ID_LENGTH = 32;
+// By default, nginx would repeat a PUT at another node, and hide that from the client.
+const METHODS = { get: "GET", put: "POST", delete: "DELETE", update: "POST" };
 const HEXADECIMAL_ID = /^[0-9a-f-]{32,36}$/i;
 const META_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 
@@ -72,7 +74,7 @@ function writeOperation(op, key, options) {
     op,
     key,
     context,
-    request_id: requestId ?? randomId(),
+    request_id: requestId,
     hasNewId: requestId === undefined,
     if_match: ifVersion ? String(ifVersion) : undefined,
     if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
@@ -182,6 +184,20 @@ export function attemptNumber(calls, attempt, resends) {
   return resends || repeatable.length > 0 || writes.length === 0 ? undefined : 1;
 }
 
+/**
+ * Gives an id to each write of one request that has none, just before the first attempt. A timed id needs the attempt number 1,
+ * which a caller's id in the same request rules out, and so does a transport that resends requests.
+ * @param {KeyCall[]} calls
+ * @param {boolean} resends
+ */
+export function identifyWrites(calls, resends) {
+  const hasCallersId = calls.some((call) => call.requestId !== undefined);
+  const newId = resends || hasCallersId ? randomId : timedId;
+  for (const call of calls) {
+    if (call.operation.hasNewId) call.requestId = call.operation.request_id = newId();
+  }
+}
+
 /** The call that runs one operation. */
 export class KeyCall extends Call {
   /**
@@ -249,6 +265,7 @@ export class KeyCall extends Call {
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
       kind: `${op === "get" ? "read" : "write"} ${bucket.type}`,
       bucketPath: bucket.path,
+      isPut: op === "put",
       isRepeatableWrite: attempt === 1 && isRepeatable(operation) && !Object.values(params).includes("local_quorum"),
     };
   }
@@ -256,23 +273,25 @@ export class KeyCall extends Call {
   /** An upper bound for the bytes of the batch line, without its session tokens. */
   get lineSize() {
     const { body = [] } = this.operation;
-    return 3 * this.#fields.length + Math.ceil(body.length / 3) * 4 + ',"base64":""}\n'.length;
+    const idLength = this.requestId?.length ?? ID_LENGTH;
+    return 3 * (this.#fields.length + idLength) + Math.ceil(body.length / 3) * 4 + ',"request_id":"","base64":""}\n'.length;
   }
 
   toLine() {
     const { body } = this.operation;
     const session = this.tokens ? `,"session":${JSON.stringify(this.#session)}` : "";
     const value = body ? `,"base64":"${toBase64(body)}"` : "";
-    return `${this.#fields}${session}${value}}\n`;
+    const id = this.isWrite ? `,"request_id":${JSON.stringify(this.requestId)}` : "";
+    return `${this.#fields}${id}${session}${value}}\n`;
   }
 
   /** The start of the batch line. */
   get #fields() {
     if (this.#cachedFields) return this.#cachedFields;
 
-    const { op, key, context, request_id, if_match, if_none_match, expires, update } = this.operation;
+    const { op, key, context, if_match, if_none_match, expires, update } = this.operation;
     const { content_type, content_encoding, meta, indexes, link } = this.operation;
-    const write = { op, key, context: context || undefined, request_id, if_match, if_none_match, expires };
+    const write = { op, key, context: context || undefined, if_match, if_none_match, expires };
     const fields = Object.assign(write, { content_type, content_encoding, meta, indexes, link, update });
     this.#cachedFields = (op === "update" ? formatJson(fields) : JSON.stringify(fields)).slice(0, -1);
     return this.#cachedFields;

@@ -1,7 +1,7 @@
 import { checkName } from "./arguments.js";
 import { isSuccess } from "./call.js";
 import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
-import { KeyCall, addsSibling, attemptNumber, getOperation, quorumParams, replacesCurrent } from "./operations.js";
+import { KeyCall, addsSibling, attemptNumber, getOperation, identifyWrites, quorumParams, replacesCurrent } from "./operations.js";
 import { readProperties } from "./properties.js";
 import { readKeyResponse } from "./response.js";
 import { MAX_TOKENS_PER_REQUEST } from "./session.js";
@@ -116,6 +116,7 @@ export class RemoteBucket {
   async #runCall(call, options, extraParams) {
     const replaced = this.#session ? await this.#attachTokens(call, options.signal) : [];
     const params = Object.assign(this.#params([call], options), extraParams);
+    identifyWrites([call], this.cluster.transport.resends);
     try {
       const result = await this.#send(call, params, options.signal);
       if (!result.needsJson) return result;
@@ -138,6 +139,7 @@ export class RemoteBucket {
     const params = this.#params(calls, options);
     if (calls.some(({ isWrite }) => !isWrite)) params.resolve = await this.readRule(signal);
 
+    identifyWrites(calls, this.cluster.transport.resends);
     await this.cluster.runAll(calls, this.#batchCodec(params), signal);
     calls.forEach((call, i) => this.#finish(call, replaced[i] ?? []));
     await this.#readContextsForRepeats(calls, signal);

@@ -34,6 +34,41 @@ test("a browser neither promises a first attempt nor trusts a refusal", async (t
   const { bucket, sent } = await setUp(t, [notApplied, notApplied], { createClient: browser.createClient });
   await assert.rejects(bucket.put("k", 1, { ifAbsent: true }), { name: "UnknownOutcomeError" });
   assert.deepEqual(sent("x-cartwheel-attempt"), [undefined, "2"]);
+  assert.doesNotMatch(sent("x-cartwheel-request-id")[0], TIMED_ID);
+});
+
+const TIMED_ID = /^([0-9a-f]{12})8ca79e[0-9a-f]{14}$/;
+
+test("only the ids that go out as attempt 1 have the time of that attempt", async (t) => {
+  const results = lines({ key: "a", status: 204 }, { key: "b", status: 204 });
+  const { bucket, sent } = await setUp(t, [stored, results, results]);
+  const batch = bucket.batch().put("a", 1).delete("b");
+  const sentAt = Date.now() + 60_000;
+  t.mock.method(Date, "now", () => sentAt);
+
+  await bucket.put("k", 1);
+  await batch.exec();
+  await batch.put("a", 1).put("b", 1, { requestId: "f".repeat(32) }).exec();
+
+  const lineIds = sent("body").slice(1).flatMap((body) => body.trim().split("\n").map((line) => JSON.parse(line).request_id));
+  const ids = [sent("x-cartwheel-request-id")[0], ...lineIds];
+  assert.deepEqual(ids.map((id) => parseInt(TIMED_ID.exec(id)?.[1], 16)), [sentAt, sentAt, sentAt, NaN, NaN]);
+  assert.equal(new Set(ids).size, 5);
+  assert.deepEqual(sent("x-cartwheel-attempt"), ["1", "1", undefined]);
+});
+
+test("a write that a plain key has forgotten is not retried", async (t) => {
+  const forgotten = respond(409, "", { "X-Cartwheel-Outcome": "unknown", "X-Cartwheel-Error-Code": "outcome_unknown" });
+  const forgottenLine = lines({ key: "k", status: 409, outcome: "unknown", code: "outcome_unknown", error: "forgotten" });
+  const { db, bucket, sent } = await setUp(t, [drop, forgotten, forgotten, forgotten, forgottenLine]);
+  const expected = { name: "UnknownOutcomeError", requestId: undefined, code: "outcome_unknown" };
+
+  await assert.rejects(bucket.put("k", 1, { context: "c" }), expected);
+  await assert.rejects(bucket.delete("k", { context: "c" }), expected);
+  await assert.rejects(db.counter("b", "k").increment(), expected);
+  const { results } = await bucket.batch().put("k", 1, { context: "c" }).exec().catch((error) => error);
+  await assert.rejects(Promise.reject(results[0]), expected);
+  assert.equal(sent("method").length, 5);
 });
 
 test("a write that must not be repeated has no request id", async (t) => {
@@ -52,7 +87,7 @@ test("a put, a delete and a batch without a context are one request each", async
   assert.equal(await db.set("b", "k").delete(), true);
   await ["a", "b", "c", "d", "e"].reduce((batch, key) => batch.put(key, new Uint8Array(1e6)), bucket.batch()).exec();
 
-  assert.deepEqual(sent("method"), ["PUT", "DELETE", "DELETE", "POST"]);
+  assert.deepEqual(sent("method"), ["POST", "DELETE", "DELETE", "POST"]);
   assert.deepEqual(sent("path"), ["/v1/buckets/b/keys/k", "/v1/buckets/b/keys/k", "/v1/types/sets/buckets/b/keys/k", "/v1/buckets/b/batch"]);
   assert.deepEqual(sent("x-cartwheel-attempt"), ["1", "1", "1", "1"]);
 });
@@ -155,7 +190,7 @@ test("an unknown outcome has the context for the repeated write", async (t) => {
   await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].context === "seen");
   await assert.rejects(db.set("b", "k").remove("tea"), expected);
 
-  assert.deepEqual(sent("method"), ["PUT", "HEAD", "DELETE", "HEAD", "POST", "HEAD", "GET", "POST"]);
+  assert.deepEqual(sent("method"), ["POST", "HEAD", "DELETE", "HEAD", "POST", "HEAD", "GET", "POST"]);
   assert.equal(sent("params")[1].r, "1");
 });
 
@@ -164,7 +199,7 @@ test("if one attempt cannot read that context, a repeated put replaces nothing",
   await assert.rejects(bucket.put("k", 1), { name: "UnknownOutcomeError", context: "" });
   await assert.rejects(bucket.delete("k"), { name: "UnknownOutcomeError", context: undefined });
   await assert.rejects(bucket.put("k", 1, { context: "own" }), { name: "UnknownOutcomeError", context: "own" });
-  assert.deepEqual(sent("method"), ["PUT", "PUT", "HEAD", "DELETE", "DELETE", "HEAD", "PUT", "PUT"]);
+  assert.deepEqual(sent("method"), ["POST", "POST", "HEAD", "DELETE", "DELETE", "HEAD", "POST", "POST"]);
 });
 
 test("a put that is repeated with a context makes the node look for its first call", async (t) => {
@@ -189,7 +224,7 @@ test("no context is read after the signal has ended the call", async (t) => {
   const controller = new AbortController();
   const { bucket, sent } = await setUp(t, [() => controller.abort()]);
   await assert.rejects(bucket.put("k", 1, { signal: controller.signal }), { name: "UnknownOutcomeError", context: "" });
-  assert.deepEqual(sent("method"), ["PUT"]);
+  assert.deepEqual(sent("method"), ["POST"]);
 });
 
 test("an abort hides no write that was sent", async (t) => {
@@ -274,7 +309,7 @@ test("a burst of calls waits, but neither an abort nor a lock waits behind it", 
   await db.acquire("b", "k", { ttl: 600_000 });
   heldResponses.forEach(missing);
   await Promise.all(reads);
-  assert.deepEqual(sent("method").slice(128), ["PUT", "GET"]);
+  assert.deepEqual(sent("method").slice(128), ["POST", "GET"]);
 });
 
 test("a list reports the warnings in its header and body", async (t) => {

@@ -69,6 +69,34 @@ class RetryTest(ScriptedTest):
                 self.assertRaises(expected, self.bucket.delete, "k", context="c")
                 self.assertEqual(self.script, [])
 
+    def test_only_the_ids_that_go_out_as_attempt_1_have_the_time_of_that_attempt(self) -> None:
+        results = Scripted(200, [{"key": "a", "status": 204}, {"key": "b", "status": 204}])
+        self.script = [DONE, results, results]
+        batch = self.bucket.batch().put("a", "v").delete("b")
+        with mock.patch("time.time_ns", return_value=0xABCDEF * 1_000_000):
+            self.bucket.put("k", "v")
+            batch.execute()
+            batch.put("a", "v").put("b", "v", request_id="f" * 32).execute()
+
+        ids = [self.received[0].headers["X-Cartwheel-Request-Id"]]
+        ids += [json.loads(line)["request_id"] for request in self.received[1:] for line in request.body.splitlines()]
+        self.assertEqual([each.startswith("000000abcdef8ca79e") for each in ids], [True, True, True, False, False])
+        self.assertEqual([len(each) for each in set(ids)], [32] * 5)
+        self.assertEqual([request.headers["X-Cartwheel-Attempt"] for request in self.received], ["1", "1", "2"])
+
+    def test_a_write_that_a_plain_key_has_forgotten_is_not_retried(self) -> None:
+        for write in [partial(self.bucket.put, "k", "v"), partial(self.bucket.delete, "k")]:
+            self.script = [failure(409, "unknown")]
+            with self.assertRaises(cartwheel.UnknownOutcomeError) as raised:
+                write()
+            self.assertTrue(raised.exception.forgotten)
+
+        self.script = [Scripted(200, [{"key": "k", "status": 409, "outcome": "unknown", "code": "outcome_unknown"}])]
+        with self.assertRaises(cartwheel.BatchError) as failed:
+            self.bucket.batch().put("k", "v", context="c").execute()
+        self.assertTrue(failed.exception.results[0].forgotten)
+        self.assertEqual(len(self.received), 3)
+
     def test_the_error_names_a_proxy_that_touches_escaped_slashes(self) -> None:
         for response in [
             Scripted(404, "no route", {"X-Cartwheel-Error-Code": "unknown_route"}),

@@ -26,7 +26,7 @@ func echoUpdates(f *clitest.FakeNode) {
 			w.WriteHeader(http.StatusNoContent)
 		case strings.HasSuffix(r.URL.Path, "/down"):
 			http.Error(w, "W-value unsatisfied: 1/2", http.StatusServiceUnavailable)
-		case r.Method == http.MethodPut:
+		case r.Method == http.MethodPost && strings.Contains(r.URL.Path, "/keys/"):
 			w.Header().Set("X-Cartwheel-Error-Code", "wrong_data_type")
 			http.Error(w, "this bucket has the data type set, so it does not accept plain values", http.StatusConflict)
 		case query.Has("returnvalue"):

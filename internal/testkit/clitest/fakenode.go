@@ -21,7 +21,7 @@ import (
 type FakeNode struct {
 	Mu      sync.Mutex
 	Objects map[string]*FakeObject // by escaped path, without /v1
-	Puts    []*http.Request        // the PUT requests received, without their bodies
+	Puts    []*http.Request        // the puts received, without their bodies
 	Batches []int                  // the number of lines in each batch
 	// PingStatus is the status for /ping, where 0 means 200. A client pings whenever a response is
 	// late, so pings bypass Intercept.
@@ -102,6 +102,9 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	if code := response.Header().Get("X-Cartwheel-Error-Code"); code != "" {
 		out["code"] = code
 	}
+	if outcome := response.Header().Get("X-Cartwheel-Outcome"); outcome != "" {
+		out["outcome"] = outcome
+	}
 	if o := f.Objects[objectPath(one)]; o != nil && (l.Op == "get" || len(o.values) == 1) {
 		out["context"] = o.Context
 		if l.Op == "get" && response.Code < http.StatusBadRequest {
@@ -162,7 +165,7 @@ func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []by
 		f.Objects[objectPath(r)] = o
 	}
 	switch r.Method {
-	case http.MethodPut:
+	case http.MethodPut, http.MethodPost:
 		f.Puts = append(f.Puts, r)
 		o.put(r, body)
 		w.WriteHeader(http.StatusNoContent)

@@ -27,6 +27,7 @@ from ._protocol import (
     escape,
     format_ttl,
     new_request_id,
+    new_timed_id,
 )
 from ._retry import Attempt
 from ._transport import Transport, Turn
@@ -35,6 +36,7 @@ from ._writes import attribute_fields, check_removal_context, condition_fields, 
 # These are the server's limits for one request.
 _MAX_LINES = 1000
 _MAX_BYTES = 8 << 20
+_LINE_END_BYTES = len(',"request_id":""}\n') + 32
 # Successful writes share this reply, because their results need nothing else from their lines.
 _ACKNOWLEDGED = Reply("", 204)
 
@@ -158,8 +160,9 @@ class Batch(Generic[V]):
     ) -> "Batch[V]":
         """Encode the line at once, so that an invalid argument does not fail after a part of the batch has run."""
         check_name(key)
-        write_id = request_id or new_request_id()
-        line = f'{{"op":"{op}","key":{encode_basestring(key)},"request_id":{encode_basestring(write_id)}'.encode()
+        line = f'{{"op":"{op}","key":{encode_basestring(key)}'.encode()
+        if request_id:
+            line += f',"request_id":{encode_basestring(request_id)}'.encode()
 
         replaces_current = op != "update" and context is None
         if context:
@@ -167,7 +170,7 @@ class Batch(Generic[V]):
         if fields:
             line += b"," + encode_json(fields)[1:-1]
 
-        outcome = Outcome(write_id, context)
+        outcome = Outcome(request_id or None, context)
         operation = _Operation(op, key, line + members, outcome, context != "", bool(request_id), replaces_current)
         operation.is_conditional = "if_match" in fields or "if_none_match" in fields
         self._operations.append(operation)
@@ -188,6 +191,7 @@ class Batch(Generic[V]):
                     operation.error = error
 
         for part in _split([operation for operation in operations if operation.error is None]):
+            _identify(part)
             await self._send_part(transport, part, self._options)
 
             failed = [operation for operation in part if not operation.outcome.succeeded]
@@ -288,6 +292,18 @@ class Batch(Generic[V]):
         return reply.status != 404 if operation.op == "delete" else None
 
 
+def _identify(part: list[_Operation]) -> None:
+    """Give an id to each write that has none, just before the first attempt.
+
+    One attempt number covers all lines of a request. A caller's id rules out the number 1, which a timed id needs.
+    """
+    new_id = new_request_id if any(operation.has_callers_id for operation in part) else new_timed_id
+    for operation in part:
+        if operation.op != "get" and not operation.has_callers_id:
+            request_id = operation.outcome.request_id = new_id()
+            operation.line += f',"request_id":"{request_id}"'.encode()
+
+
 def _group_by_distinct_keys(operations: list[_Operation]) -> list[list[_Operation]]:
     """Put the nth operation on each key into the nth group, so that a retry never follows a later operation."""
     groups: list[list[_Operation]] = []
@@ -308,7 +324,7 @@ def _split(operations: list[_Operation]) -> Iterator[list[_Operation]]:
         for operation in operations:
             if operation.is_v1 != is_v1:
                 continue
-            line_bytes = len(operation.line) + 2
+            line_bytes = len(operation.line) + _LINE_END_BYTES
             if part and (len(part) == _MAX_LINES or part_bytes + line_bytes > _MAX_BYTES):
                 yield part
                 part = []
