@@ -133,6 +133,25 @@ func TestLoadStopsOnError(t *testing.T) {
 	}
 }
 
+func TestLoadNeitherCountsNorRepeatsAForgottenWrite(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	writes := 0
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		if r.Method != http.MethodPut {
+			return false
+		}
+		writes++
+		w.Header().Set("X-Cartwheel-Outcome", "unknown")
+		http.Error(w, "forgotten", http.StatusConflict)
+		return true
+	}
+
+	got := clitest.Run(t, `{"key":"a","value":"1"}`+"\n", "load", "x", "-")
+	if got.Code == 0 || !strings.HasPrefix(got.Stdout, "stored 0, failed 1") || writes != 1 {
+		t.Errorf("after %d writes, got %+v", writes, got)
+	}
+}
+
 func TestLoadRetriesWithTheSameRequestID(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	ids := map[string]map[string]bool{}

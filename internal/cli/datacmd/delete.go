@@ -44,16 +44,16 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
-			isRetry := opts.RequestID != ""
-			opts.FirstAttempt = !isRetry && isKnownLinearizable(key, opts.Conditions)
-			var err error
-			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
+			if err := checkRequestID(opts.RequestID); err != nil {
 				return err
 			}
 			opts.Context = strings.TrimSpace(opts.Context)
 			return remote.WithClient(func(c *client.Client) error {
+				opts.RequestID, opts.FirstAttempt = resolveRequestID(opts.RequestID)
 				receipt, err := c.Delete(cmd.Context(), key, opts)
-				if quorumErr, ok := errors.AsType[*client.QuorumError](err); ok && quorumErr.Requirement == "R" && !isRetry {
+				_, mayBeApplied := errors.AsType[*client.IndeterminateError](err)
+				isNew := opts.FirstAttempt && !mayBeApplied
+				if quorumErr, ok := errors.AsType[*client.QuorumError](err); ok && quorumErr.Requirement == "R" && isNew {
 					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
 				}
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {

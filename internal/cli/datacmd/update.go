@@ -134,16 +134,17 @@ func (u *updateFlags) addTo(cmd *cobra.Command) {
 }
 
 // apply applies op to the bucket and key that args starts with, and prints the result.
-func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []string, op client.Operation) (err error) {
+func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []string, op client.Operation) error {
 	if u.quiet && u.show.json {
 		return exit.Usagef("--quiet cannot be combined with --json")
 	}
 	u.key.Bucket, u.key.Key = args[0], args[1]
-	u.opts.ReturnValue, u.opts.FirstAttempt = !u.quiet, u.opts.RequestID == ""
-	if u.opts.RequestID, err = resolveRequestID(u.opts.RequestID); err != nil {
+	u.opts.ReturnValue = !u.quiet
+	if err := checkRequestID(u.opts.RequestID); err != nil {
 		return err
 	}
 	return remote.WithClient(func(c *client.Client) error {
+		u.opts.RequestID, u.opts.FirstAttempt = resolveRequestID(u.opts.RequestID)
 		value, err := c.Apply(cmd.Context(), u.key, op, u.opts)
 		if missed, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(missed, client.ErrNotReady) {
 			err = missed // the node's own explanation says more than that the outcome is unknown

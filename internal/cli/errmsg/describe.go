@@ -90,6 +90,12 @@ func describeByType(err error) Message {
 		}
 		return Message{Problem: e.Key.String() + " was not found"}
 	}
+	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Forgotten {
+		return Message{
+			Problem: "the outcome of the write is unknown, because the key no longer remembers whether an earlier attempt was applied",
+			Advice:  "read the key before writing again",
+		}
+	}
 	if m, ok := describeLinearizable(err); ok {
 		return m
 	}

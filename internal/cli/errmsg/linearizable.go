@@ -24,12 +24,6 @@ func describeLinearizable(err error) (m Message, ok bool) {
 	if !ok || !e.Linearizable {
 		return m, false
 	}
-	if e.Forgotten {
-		return Message{
-			Problem: "the outcome of the write is unknown, because the key no longer remembers whether an earlier attempt was applied",
-			Advice:  "read the key before writing again",
-		}, true
-	}
 	m = Message{Problem: "the outcome of the write is unknown, and it may still take effect", Advice: `check "cartwheel status"`}
 	if w, ok := errors.AsType[writeError](err); ok {
 		m.Advice = w.retryAdvice()

@@ -24,7 +24,7 @@ const (
 	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
 	Partial   = 7 // the command has done all that it could, but its result may be incomplete
 	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
-	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
+	Unknown   = 8 // the outcome of a linearizable or forgotten write is unknown, or a lease was lost
 	Gone      = 9 // the change feed may have missed changes
 )
 
@@ -72,7 +72,7 @@ func Report(w io.Writer, err error) int {
 	if errors.Is(err, client.ErrChangeUnconfirmed) || errors.Is(err, client.ErrDropPartial) {
 		return Partial
 	}
-	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Linearizable {
+	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && (e.Linearizable || e.Forgotten) {
 		return Unknown
 	}
 	if _, ok := errors.AsType[*client.ConditionError](err); ok {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"mime"
@@ -194,10 +193,7 @@ func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readCon
 			continue
 		}
 		id := sha256.Sum256(stabletext.Format("%q %q %q", c.key, want[i], cmp.Or(readContext, c.salt)))
-		// Otherwise the id could look like an Idempotency-Key by chance, and owners remember those
-		// even after the key is gone.
-		id[0] = 0
-		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, AddSibling: true, RequestID: hex.EncodeToString(id[:16])}
+		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, AddSibling: true, RequestID: requestIDOf(id)}
 		if err := c.put(ctx, v, opts); err != nil {
 			return err
 		}

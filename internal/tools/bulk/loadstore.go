@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/job"
 )
 
 // This file reads the keys of a load's records, and writes what [comparison.decide] asks for.
@@ -197,7 +198,7 @@ func (l *Loader) writeItems(ctx context.Context, items []*loadItem, isConsistent
 		wasRefused := errors.Is(i.err, client.ErrPrecondition) || errors.Is(i.err, client.ErrRequestIDReused)
 
 		switch {
-		case wasRefused:
+		case wasRefused, job.IsForgotten(i.err):
 			i.step, i.err = verifying, nil
 		case i.err != nil:
 		case mayBeDiscarded:

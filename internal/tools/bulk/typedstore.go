@@ -3,7 +3,6 @@ package bulk
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
@@ -94,8 +93,7 @@ func (s *storer) applyTyped(ctx context.Context, w *typedWrite, q client.Quorum)
 	}
 	for ; len(w.operations) > 0; w.operations = w.operations[1:] {
 		id := sha256.Sum256(stabletext.Format("%q %q %#v", w.key, w.target.version, w.operations[0]))
-		id[0] = 0 // The id must not look like an idempotency key.
-		opts.RequestID = hex.EncodeToString(id[:16])
+		opts.RequestID = requestIDOf(id)
 		if _, err := s.client.Apply(ctx, w.key, w.operations[0], opts); err != nil {
 			return err
 		}

@@ -150,7 +150,7 @@ func (c *trialClient) delete(ctx context.Context, op *Op, via int, replaced stri
 	ctx, cancel := context.WithTimeout(ctx, c.clientTimeout())
 	defer cancel()
 
-	opts := client.DeleteOptions{Context: replaced, RequestID: client.NewRequestID(), FirstAttempt: true}
+	opts := client.DeleteOptions{Context: replaced}
 	opts.Quorum = writeQuorum(op.Level, c.run.cfg.Timeout)
 	receipt, err := c.stores[via].Delete(ctx, c.load.bucket.Key(op.Key), opts)
 

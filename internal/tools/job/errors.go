@@ -65,8 +65,8 @@ func IsTransient(err error) bool {
 	if _, ok := errors.AsType[*client.QuorumError](err); ok {
 		return true
 	}
-	if _, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		return true
+	if unknown, ok := errors.AsType[*client.IndeterminateError](err); ok {
+		return !unknown.Forgotten // The retry of a forgotten write could be applied a second time.
 	}
 	if _, ok := errors.AsType[*client.ListError](err); ok {
 		return true
@@ -75,6 +75,12 @@ func IsTransient(err error) bool {
 		return s.Status >= 500
 	}
 	return errors.Is(err, client.ErrUnreachable)
+}
+
+// IsForgotten reports whether a key no longer remembers if it has applied a write. Only a read can settle such a write.
+func IsForgotten(err error) bool {
+	unknown, ok := errors.AsType[*client.IndeterminateError](err)
+	return ok && unknown.Forgotten
 }
 
 // IsRefusal reports whether a node is overloaded, or has asked for a later retry without having tried to reach the

@@ -13,8 +13,8 @@ import { hexBytes } from "./values.js";
  * @typedef {{request: Request, id: string, attempts: number, onApplied?: () => void}} Update
  */
 
-/** @returns {string} A page that is served without TLS cannot use crypto.randomUUID. */
-const newRequestID = () => hexBytes(crypto.getRandomValues(new Uint8Array(16)), "");
+/** @returns {string} A timed id, which has the time, a tag and random digits. */
+const newRequestID = () => `${Date.now().toString(16).padStart(12, "0")}8ca79e${hexBytes(crypto.getRandomValues(new Uint8Array(7)), "")}`;
 
 /** @type {(update: Update) => Request} */
 const nextAttempt = ({ request, id, attempts }) =>
@@ -88,7 +88,7 @@ export class Updater {
     const absent = method === "DELETE" && isMissing(response), ok = status === 200 || status === 204 || absent;
     // A rejected retry says nothing about the earlier attempts.
     const rejected = status >= 400 && status < 500 && update.attempts === 1;
-    if (ok || rejected) this.#unfinished = null;
+    if (ok || rejected || response.code === "outcome_unknown") this.#unfinished = null;
     if (!ok) return { ok, text: describeFailure(response) };
 
     this.keepExpiry = true;

@@ -93,6 +93,20 @@ func (p *console) checkCounter() {
 	p.awaitTextIn(".outcome", "Acknowledged")
 	p.awaitTextIn(".number", "9,007,199,254,740,991")
 
+	browser.Eval[bool](p.Browser, `(() => {
+	  const send = fetch;
+	  window.fetch = async (url, options) => {
+	    if (options?.method !== "POST") return send(url, options);
+	    window.fetch = send;
+	    const isTimed = /^[0-9a-f]{12}8ca79e[0-9a-f]{14}$/.test(new Headers(options.headers).get("X-Cartwheel-Request-Id"));
+	    return Response.json({ status: 409, code: "outcome_unknown", error: "timed=" + isTimed }, { status: 409 });
+	  };
+	  return true;
+	})()`)
+	p.setField("[name=amount]", "1")
+	p.submit("Increment")
+	p.awaitTextIn(".outcome", "The outcome is unknown: timed=true")
+
 	p.setField("[name=amount]", "9223372036854775808")
 	p.submit("Increment")
 	p.awaitTextIn(".outcome .error", "400 invalid_operation")
