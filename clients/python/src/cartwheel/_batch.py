@@ -27,7 +27,7 @@ from ._protocol import (
     escape,
     format_ttl,
     new_request_id,
-    new_timed_id,
+    new_timed_ids,
 )
 from ._retry import Attempt
 from ._transport import Transport, Turn
@@ -297,11 +297,13 @@ def _identify(part: list[_Operation]) -> None:
 
     One attempt number covers all lines of a request. A caller's id rules out the number 1, which a timed id needs.
     """
-    new_id = new_request_id if any(operation.has_callers_id for operation in part) else new_timed_id
-    for operation in part:
-        if operation.op != "get" and not operation.has_callers_id:
-            request_id = operation.outcome.request_id = new_id()
-            operation.line += f',"request_id":"{request_id}"'.encode()
+    writes = [operation for operation in part if operation.op != "get"]
+    unnamed = [write for write in writes if not write.has_callers_id]
+    ids = new_timed_ids(len(unnamed)) if len(unnamed) == len(writes) else [new_request_id() for _ in unnamed]
+
+    for write, request_id in zip(unnamed, ids, strict=True):
+        write.outcome.request_id = request_id
+        write.line += b',"request_id":"%b"' % request_id.encode()
 
 
 def _group_by_distinct_keys(operations: list[_Operation]) -> list[list[_Operation]]:
