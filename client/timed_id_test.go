@@ -2,17 +2,16 @@ package client_test
 
 import (
 	"cmp"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/vclock"
 )
 
 // everyWrite has a call for each kind of write. None of them chooses its id.
@@ -80,13 +79,9 @@ func forgetfulNode(t *testing.T, sent *[]sentWrite) func(*requestLog) http.Handl
 	return func(*requestLog) http.HandlerFunc { return handler }
 }
 
-// sinceOf returns what a node reads from an id.
-func sinceOf(t *testing.T, text string) int64 {
-	id, err := hex.DecodeString(text)
-	if err != nil || len(id) != len(vclock.RequestID{}) {
-		t.Fatalf("the id %q is invalid: %v", text, err)
-	}
-	return vclock.RequestID(id).Since(time.Now())
+// isTimed reports whether an id has the current time, followed by the tag of a timed id.
+func isTimed(id string) bool {
+	return len(id) == 32 && strings.HasPrefix(id, fmt.Sprintf("%012x8ca79e", time.Now().UnixMilli()))
 }
 
 // The first endpoint refuses the connection, so the second one still gets attempt 1.
@@ -95,14 +90,13 @@ func TestWriteHasTimedIDAndEndsIfItIsForgotten(t *testing.T) {
 		var sent []sentWrite
 		cluster := nodes{"a": nil, "b": forgetfulNode(t, &sent), "c": forgetfulNode(t, &sent)}
 		withCluster(t, client.Config{}, cluster, func(t *testing.T, c *client.Client, _ *requestLog) {
-			wantSince := time.Now().Add(-vclock.ClientClockMargin).UnixMilli()
 			err := write(t, c)
 
 			unknown, ok := errors.AsType[*client.IndeterminateError](err)
 			if !ok || !unknown.Forgotten || unknown.Linearizable {
 				t.Errorf("%s: the error is %#v, want a forgotten write of an ordinary key", name, err)
 			}
-			if len(sent) != 1 || sent[0].attempt != "1" || sinceOf(t, sent[0].id) != wantSince {
+			if len(sent) != 1 || sent[0].attempt != "1" || !isTimed(sent[0].id) {
 				t.Fatalf("%s: the nodes have received %+v, want attempt 1 with a timed id", name, sent)
 			}
 			if sent[0].method == http.MethodPut {
@@ -121,7 +115,7 @@ func TestIDThatCannotBeAttemptOneIsNotTimed(t *testing.T) {
 			t.Error("the forgotten write has succeeded")
 		}
 
-		if len(sent) != 1 || sent[0].attempt != "" || sinceOf(t, sent[0].id) != 0 || sinceOf(t, stored) != 0 {
+		if len(sent) != 1 || sent[0].attempt != "" || isTimed(sent[0].id) || isTimed(stored) {
 			t.Errorf("the node has received %+v, and the stored id is %s; want no attempt number and no timed id", sent, stored)
 		}
 	})

@@ -3,21 +3,21 @@ package bulk
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"time"
-
-	"cartwheel/vclock"
 )
+
+// timedIDTag is in the bytes 6 to 8 of a request id that starts with its time.
+const timedIDTag = "\x8c\xa7\x9e"
 
 // requestIDOf turns the hash of a write into its request id. All releases must derive the same id.
 func requestIDOf(sum [sha256.Size]byte) string {
-	id := vclock.RequestID(sum[:16])
+	id := sum[:16]
 
 	// Otherwise the id could look like an Idempotency-Key by chance, and owners remember those even after the key is gone.
 	id[0] = 0
 
 	// One hash in 16 million looks like a timed id from decades ago, which every node would refuse as a forgotten retry.
-	if id.Since(time.Now()) != 0 {
-		id[0] = 0xff
+	if string(id[6:9]) == timedIDTag {
+		id[0] = 0xff // A node ignores a time in the future.
 	}
-	return hex.EncodeToString(id[:])
+	return hex.EncodeToString(id)
 }

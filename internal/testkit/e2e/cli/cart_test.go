@@ -123,7 +123,7 @@ func startCartProxy(t *testing.T, endpoint string, release <-chan struct{}) cart
 	var once sync.Once
 	firstWrite := make(chan http.Header, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost {
+		if r.Method == http.MethodPut {
 			once.Do(func() { firstWrite <- r.Header.Clone() })
 			select {
 			case <-release:
