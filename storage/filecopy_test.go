@@ -308,6 +308,24 @@ func TestFileCopyWithALogFromBeforeAnIngestion(t *testing.T) {
 	})
 }
 
+// Neither the MANIFEST nor the log knows the ingested tables, which look as new as the flushed table before them.
+func TestFileCopyWithOnlyTheTablesOfAnIngestion(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		h := newFileHistory(t, 0)
+		before := h.step(h.compact)
+		h.step(h.compact)
+		h.step(h.ingest)
+		after := h.step(h.ingest)
+
+		h.startCopy(h.copyFiles(func(name string) string {
+			if kindOfFile(name) == disk.TableSuffix {
+				return after
+			}
+			return before
+		}), "new tables")
+	})
+}
+
 // The MANIFEST lists a later table, which does not show that it is complete.
 func TestFileCopyWithAManifestFromDuringAnIngestion(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {

@@ -37,6 +37,7 @@ func unknownIngestions(past history, logs []logFile) (ids []uint64) {
 
 // areNewerTablesComplete reports whether the tables that have commits after newest are all that the
 // MANIFEST has missed. Badger numbers its tables consecutively, so any other unknown id may be a lost table.
+// An ingested table is incomplete by itself, because its index entries are in a commit that may be missing.
 func areNewerTablesComplete(past history, found map[uint64]tableFile, newest uint64) bool {
 	isNewer := func(id uint64) bool { return found[id].newest > newest }
 
@@ -48,7 +49,8 @@ func areNewerTablesComplete(past history, found map[uint64]tableFile, newest uin
 	}
 
 	for id := last; id > past.summedUp; id-- {
-		if !past.knows(id) && !isNewer(id) {
+		isUsable := isNewer(id) && !found[id].looksIngested
+		if !past.knows(id) && !isUsable {
 			return false
 		}
 	}

@@ -59,6 +59,7 @@ func TestNewerTablesAreComplete(t *testing.T) {
 		"a gap below a known table": {map[uint64]tableFile{4: old, 5: newer}, false},
 		"a gap between new tables":  {map[uint64]tableFile{3: newer, 6: newer}, false},
 		"an ingested table":         {map[uint64]tableFile{3: newer, 5: old, 6: newer}, false},
+		"a newer ingested table":    {map[uint64]tableFile{3: newer, 5: {newest: 11, looksIngested: true}}, false},
 	} {
 		if got := areNewerTablesComplete(past, c.found, 10); got != c.want {
 			t.Errorf("%s: %t", name, got)
