@@ -253,6 +253,7 @@ func (k *keyReader) includes(got, logged uint64) bool {
 type question struct {
 	change *change
 	logged *loggedVersion
+	read   uint64 // the version that the member need not send
 }
 
 // readChanges produces the events for changes from the logs, and marks the logged versions that the events include. uuids
@@ -276,7 +277,7 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 			if questions[uuid] == nil {
 				members = append(members, uuid)
 			}
-			questions[uuid] = append(questions[uuid], question{c, l})
+			questions[uuid] = append(questions[uuid], question{c, l, c.version})
 		}
 	}
 	if len(members) == 0 {
@@ -347,7 +348,7 @@ func (c *change) mergeReplica(replica vclock.Object) {
 func (k *keyReader) askMember(ctx context.Context, member string, questions []question) ([]replicaState, error) {
 	req := replicaRequest{scope: k.scope, maxBytes: min(k.maxBytes, maxReplicaBytes)}
 	for _, q := range questions {
-		req.keys = append(req.keys, replicaQuestion{key: q.change.key, logged: q.logged.version, read: q.change.version})
+		req.keys = append(req.keys, replicaQuestion{key: q.change.key, logged: q.logged.version, read: q.read})
 	}
 	states, err := replicaEndpoint.Call(ctx, rpc.LimitEachCall(k.s.cfg.Call, 2*readTimeout), member, req)
 	if err == nil && (len(states) == 0 || len(states) > len(questions)) {

@@ -239,6 +239,7 @@ func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []
 			uuids[id] = m.uuid
 		}
 		failed = keys.readChanges(ctx, changes, uuids)
+		keys.requestHints(ctx, changes)
 		markExpiring(changes, r.s.cfg.Now())
 		r.noteOutcomes(changes)
 	}
