@@ -18,7 +18,8 @@
 // proposal, the member runs a round that decides the proposal's fate, and the key is read again.
 //
 // A member also logs a key when it has delivered a hint whose owner has lost that key. The entry has
-// the version 0, so that the key gets another event once reads use the new owners.
+// the version 0, so that the key gets another event once reads use the new owners. If an event shows a write that
+// reads may miss until then, the next owners first store such hints for it.
 //
 // # Expiry
 //
@@ -43,7 +44,8 @@
 // do not log their copies. A watcher has caught up only if the lost and the unread logs together are such a minority.
 // In a bucket with local writes (local_quorum), the minority is that of the owners in the smallest zone.
 //
-// If a change keeps no more than such a minority of a key's owners, the new owners do log their copies. A member that is
+// If a change keeps no more than such a minority of a key's owners, the new owners do log their copies. They also do
+// so while a current owner is read-only, because that owner may leave without ever logging a write. A member that is
 // rolled back logs the writes again that repair brings back, whether or not it has noticed the rollback.
 //
 // # Local feeds
@@ -70,6 +72,7 @@
 //	cursor.go, losses.go   positions, and the rules for lost logs (pure)
 //	zones.go               the rules for local feeds (pure)
 //	owners.go              the rules for changes of owners and of n_val
+//	hints.go               hints for the writes that reads miss until a membership change switches
 //	rollback.go            cursors from a ring that the cluster has lost
 //	expiry.go              how a member logs expiries
 //	backlog.go             the entries that a reader has fetched, and steps 1, 3 and 4 (pure)

@@ -3,6 +3,7 @@ package feed
 import (
 	"slices"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -25,6 +26,15 @@ func keepsTooFewOwners(r *ring.Ring, partition uint16, nVal int) bool {
 	tolerated := toleratedLosses(len(owners))
 	needsAllOwners := tolerated == 0
 	return !needsAllOwners && staying <= tolerated
+}
+
+// hasReadOnlyOwner reports whether a current owner of a partition cannot store writes. Any other owner that stays must get and
+// log all writes before a membership change switches. A read-only owner is excused, and may leave in a later change without
+// them, so the new owners must log their copies in its place. The ring must be in the copying stage.
+func hasReadOnlyOwner(v *cluster.View, partition uint16, nVal int) bool {
+	owners := v.Ring.ReadOwners(partition, nVal)
+	needsAllOwners := toleratedLosses(len(owners)) == 0
+	return !needsAllOwners && slices.ContainsFunc(v.ReadOnly, func(m int) bool { return slices.Contains(owners, m) })
 }
 
 // isMoving reports whether a membership change in progress gives a partition other owners.

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -30,6 +31,53 @@ func TestKeepsTooFewOwners(t *testing.T) {
 		})
 		if got := keepsTooFewOwners(r, 0, test.n); got != test.want {
 			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
+
+// changeOfOwners returns a ring in which every current member owns every partition, and so does every next member afterwards.
+func changeOfOwners(t *testing.T, n, replaced int, stage ring.Stage) *ring.Ring {
+	return newRing(t, 3, []int{0, 1, 2, 3, 4, 5, 6, 7}[:n+replaced], func(d *ring.Document) {
+		d.N, d.Stage = n, stage
+		for i := range replaced {
+			d.Members[i].Status = ring.StatusLeaving
+			d.Members[n+i].Status = ring.StatusJoining
+		}
+	})
+}
+
+func TestHasReadOnlyOwner(t *testing.T) {
+	for _, test := range []struct {
+		n        int
+		readOnly []int
+		want     bool
+	}{
+		{n: 3}, {n: 3, readOnly: []int{0}, want: true}, {n: 3, readOnly: []int{2}, want: true}, {n: 3, readOnly: []int{3}},
+		{n: 2, readOnly: []int{1}},
+	} {
+		v := &cluster.View{Ring: changeOfOwners(t, test.n, 1, ring.StageCopying), ReadOnly: test.readOnly}
+		if got := hasReadOnlyOwner(v, 0, test.n); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
+
+func TestOwnersThatNeedHints(t *testing.T) {
+	for _, test := range []struct {
+		n, replaced, self int
+		want              []int
+	}{
+		{n: 1, replaced: 1, self: 1, want: []int{0}}, {n: 1, replaced: 1, self: 0},
+		{n: 2, replaced: 1, self: 2}, {n: 2, replaced: 2, self: 2, want: []int{0, 1}},
+		{n: 3, replaced: 1, self: 3}, {n: 3, replaced: 2, self: 0},
+		{n: 3, replaced: 2, self: 2, want: []int{0, 1}}, {n: 3, replaced: 2, self: 4, want: []int{0, 1}},
+	} {
+		for _, stage := range []ring.Stage{ring.StageCopying, ring.StageSwitching} {
+			v := &cluster.View{Ring: changeOfOwners(t, test.n, test.replaced, stage), Self: test.self}
+			got := ownersThatNeedHints(v, ring.Key{Bucket: "b", Key: "k"}.Name(), test.n)
+			if slices.Sort(got); !slices.Equal(got, test.want) {
+				t.Errorf("%+v in the stage %v: got %v", test, stage, got)
+			}
 		}
 	}
 }

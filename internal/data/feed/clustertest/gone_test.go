@@ -43,7 +43,10 @@ func loseLog(m *nodetest.Node) {
 }
 
 func ownersOf(nodes []*nodetest.Node, key string) []*nodetest.Node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(m *nodetest.Node) bool { return !m.Owns(key) })
+	return slices.DeleteFunc(slices.Clone(nodes), func(m *nodetest.Node) bool {
+		v, k := m.View(), m.StorageKey(key)
+		return !v.Ring.Owns(v.Self, k.Partition, v.N(k.Name))
+	})
 }
 
 // Only the owner that stays has the write, and its log is lost. The two owners that leave never get the write.
