@@ -40,11 +40,12 @@ func TestRenewals(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(longtest.Seed(t), uint64(nodes)))
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t, plan{nodes: nodes, nval: 3, workload: Ordinary}, rng, slog.New(slog.DiscardHandler))
+				c := newCluster(t, plan{nodes: nodes, nval: 3, workload: Ordinary, reaps: true}, rng, slog.New(slog.DiscardHandler))
 				defer time.Sleep(time.Minute) // See runFaults.
 				defer c.stopAllNodes()
 				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
 				c.createTypedBuckets()
+				c.leapClocks(maxClockSkew + requestTableLife) // A reaping history does that before its renewals.
 
 				kept := c.checkRenewals(rng)
 				t.Logf("renewals have kept %d elements", kept)
