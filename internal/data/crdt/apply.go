@@ -77,6 +77,9 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 		}
 		v.state.since, v.storedExpiry = r.Time, 0
 	}
+	if setsFirstExpiry := v.storedExpiry == 0 && u.Expiry != 0 && !u.IsDelete(); setsFirstExpiry {
+		v.state.since = r.Time // The update does not renew what has already expired.
+	}
 
 	expiry := cmp.Or(u.Expiry, v.storedExpiry)
 	if u.IsDelete() {

@@ -56,6 +56,33 @@ func findDormant(t Type, o vclock.Object, survey Survey, now time.Time) dormantS
 	return dormant
 }
 
+// dropRemovedByExpired drops the entries that a state which had expired at cutoff has removed or replaced. A replica that
+// has missed the expiry time may have missed those operations too, and an expiry must not undo them.
+func (s *state) dropRemovedByExpired(o vclock.Object, cutoff int64) {
+	for i := range o.Siblings {
+		sibling := &o.Siblings[i]
+		if len(s.entries) == 0 || !hasExpired(sibling, cutoff) {
+			continue
+		}
+
+		expired, err := decodeSibling(sibling, s.typ, valueSections)
+		if isPlainValue := err != nil || !expired.clock.Covers(sibling.Dot); isPlainValue {
+			continue
+		}
+
+		s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
+			_, isKept := slices.BinarySearchFunc(expired.entries, e, func(a, b entry) int { return compareEntries(&a, &b) })
+			return !isKept && expired.clock.Covers(e.dot)
+		})
+
+		r := remover{state: s}
+		for _, removal := range expired.deferred {
+			r.removeCovered(removal.path, vclock.Clock{removal.through})
+		}
+		r.finish()
+	}
+}
+
 // splitDeleted separates the states of which the update removes every operation. Nothing of those can return.
 func (d dormantStates) splitDeleted(u *Update) (deleted, kept dormantStates) {
 	for _, dormant := range d {

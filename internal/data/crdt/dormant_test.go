@@ -122,9 +122,7 @@ func TestStateOfAnEarlierReleaseLivesSinceItsLatestOperation(t *testing.T) {
 	b.apply(`10`, withExpiry(time.Hour))
 	b.at(time.Minute).apply(`10`)
 
-	s := b.state()
-	s.since = 0
-	b.record.Object.Siblings[0].Value = s.encode()
+	b.storeAsEarlierRelease()
 	if got := b.state().since; got != vclock.TimeOf(b.now) {
 		t.Errorf("the life has begun at %v", got.Wall())
 	}

@@ -17,6 +17,9 @@ import (
 //  3. n4 delivers its hint. The set must still expire.
 //
 // Such a sibling therefore takes the time of the others. An update that clears the time stores Never instead of no time.
+//
+// If the hint arrives after the hour, the set has expired, and nobody has renewed it. Only the element of n4 remains. A later
+// expiry time does not bring the set back either, because state.since then moves to the update that sets this time.
 
 // Never is the expiry time of a value whose expiry was cleared. It is the last millisecond of the year 9999.
 const Never int64 = 253_402_300_799_999
@@ -50,7 +53,7 @@ func willExpire(s vclock.Sibling) bool  { return !s.Deleted && s.Expiry != 0 && 
 // The state is then a new value, to which the expiry time of the old value does not apply.
 func (s *state) mayHaveDeleted(expiring *state) bool {
 	if s.since <= expiring.since {
-		return false // The value has existed for at least as long as the other.
+		return false // The other has got its expiry time while this value existed.
 	}
 
 	other := expiring.clock

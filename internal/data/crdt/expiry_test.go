@@ -139,12 +139,6 @@ func TestExpiryOfConcurrentSiblings(t *testing.T) {
 			b.apply(`10`)
 			b.fillLedger()
 		}, 0},
-		"it has passed before the merge": {func(a, b *testReplica) {
-			a.apply(`1`, inAMinute)
-			b.apply(`10`)
-			a.at(time.Minute)
-			b.at(time.Minute)
-		}, 0},
 	} {
 		forBothOrders(t, name, Counter, func(a, b, reader *testReplica) {
 			tc.history(a, b)
@@ -164,6 +158,72 @@ func TestExpiryOfConcurrentSiblings(t *testing.T) {
 			}
 		})
 	}
+}
+
+// In each case, the 100 of a expires after a minute, and b updates the key without having seen it. They merge after an hour.
+func TestOnlyARenewalBringsExpiredContentBack(t *testing.T) {
+	inADay := withExpiry(24 * time.Hour)
+	for name, tc := range map[string]struct {
+		history func(b *testReplica)
+		want    string
+	}{
+		"no time":                {func(b *testReplica) { b.apply(`1`) }, `1`},
+		"no time, and later too": {func(b *testReplica) { b.apply(`1`); b.at(time.Minute).apply(`0`) }, `1`},
+		"a time too late":        {func(b *testReplica) { b.apply(`1`); b.at(time.Minute).apply(`0`, inADay) }, `1`},
+		"cleared too late":       {func(b *testReplica) { b.apply(`1`); b.at(time.Minute).apply(`0`, withoutExpiry) }, `1`},
+		"a time from a new value": {func(b *testReplica) {
+			b.apply(`1`)
+			restarted := newReplica(b.t, Counter, 9).at(time.Minute)
+			restarted.apply(`0`, inADay)
+			b.at(time.Minute).merge(restarted)
+		}, `1`},
+		"renewed":           {func(b *testReplica) { b.apply(`1`); b.at(time.Second).apply(`0`, inADay) }, `101`},
+		"renewed, and kept": {func(b *testReplica) { b.apply(`1`, inADay); b.at(time.Minute).apply(`0`) }, `101`},
+		"cleared":           {func(b *testReplica) { b.apply(`1`, withoutExpiry) }, `101`},
+		"cleared by 0.14":   {func(b *testReplica) { b.apply(`1`); b.storeAsEarlierRelease() }, `101`},
+		"renewed beside a delete": {func(b *testReplica) {
+			b.apply(`1`, inADay)
+			deleter := newReplica(b.t, Counter, 9).at(time.Second)
+			deleter.apply(deleteKey)
+			deleter.apply(`0`)
+			b.at(time.Minute).merge(deleter)
+			b.apply(`0`)
+		}, `101`},
+	} {
+		for next, change := range map[string]option{"no time": func(*Update) {}, "a time": inADay, "never": withoutExpiry} {
+			forBothOrders(t, name+", then "+next, Counter, func(a, b, _ *testReplica) {
+				a.apply(`100`, withExpiry(time.Minute))
+				tc.history(b)
+				expired := a.record.Object
+				wantMerged(a.at(time.Hour), b.at(time.Hour), tc.want)
+
+				// The survey of a rules out no renewal, and that of b does.
+				b.reach = AllOperations
+				for _, r := range []*testReplica{a, b} {
+					r.apply(`0`, change)
+					r.mergeObject(expired)
+					r.wantValue(tc.want)
+				}
+				wantMerged(a, b, tc.want)
+			})
+		}
+	}
+}
+
+// storeAsEarlierRelease rewrites the only sibling as version 0.14 would have stored it.
+func (r *testReplica) storeAsEarlierRelease() {
+	s := r.state()
+	s.since = 0
+	r.record.Object.Siblings[0].Value = s.encode()
+}
+
+func TestExpiryDoesNotUndoARemoval(t *testing.T) {
+	a, b, _ := newReplicas(t, Set)
+	a.apply(`{"add":"removed"}`)
+	b.merge(a)
+	a.apply(`{"remove":"removed","add":"expired"}`, withExpiry(time.Minute))
+	b.apply(`{"add":"uninformed"}`)
+	wantMerged(a.at(time.Hour), b.at(time.Hour), `["uninformed"]`)
 }
 
 func TestTombstoneDoesNotKeepSiblingsFromSharingAnExpiry(t *testing.T) {

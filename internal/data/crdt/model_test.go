@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -36,6 +37,7 @@ type model struct {
 	sign      int64 // of all increments
 	forgetful bool  // days pass, so that the ledgers lose their entries
 	expiring  bool  // each update renews the value for an hour, and such times pass
+	lapsing   bool  // in an expiring history, half of the updates have no expiry time
 	steady    bool  // no client deletes the value, clears its expiry time or retries
 	isReaping bool  // the next delete must remove everything
 	replicas  []*testReplica
@@ -196,8 +198,9 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	}
 	sibling, _ := replica.record.Object.Winner()
 	a.dot, a.time, a.sketch = sibling.Dot, sibling.Time, append(sketchElements(m.liveWrites(before, seenAttempts)[""]), r.elements...)
+	a.validUntil = cmp.Or(u.Expiry, sibling.Expiry)
 	r.attempts, m.attempts = append(r.attempts, a), append(m.attempts, a)
-	m.record(fmt.Sprint("attempt ", len(r.attempts)), "dot %v", a.dot)
+	m.record(fmt.Sprint("attempt ", len(r.attempts)), "dot %v, time %d, expiry %d, valid until %d", a.dot, a.time.Wall().UnixMilli(), a.expiry, a.validUntil)
 	if len(r.removals) > 0 && !before.Descends(a.context) {
 		m.events["reaped context"]++
 	}
@@ -213,6 +216,9 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 
 // chooseExpiry returns the expiry of an update. Only the times of an expiring history pass.
 func (m *model) chooseExpiry(now time.Time) int64 {
+	if m.lapsing && m.expiryRNG.IntN(2) == 0 {
+		return 0
+	}
 	if m.expiring {
 		return now.Add(time.Hour).UnixMilli()
 	}
@@ -269,7 +275,7 @@ func (m *model) checkExpiry(i int) {
 		}
 		isDelete := a.request.body == ""
 		mayBeEndless = mayBeEndless || isDelete || a.expiry == Never
-		if !isDelete && a.expiry != 0 {
+		if hasLapsed := m.lapsing && a.expiry <= m.now; !isDelete && a.expiry != 0 && !hasLapsed {
 			asked = append(asked, a.expiry)
 		}
 	}
@@ -348,7 +354,7 @@ func (m *model) check(i int) {
 	if err := d.Decode(&got); err != nil {
 		m.fail("replica %d shows %s: %v", i, text, err)
 	}
-	if clock := r.clock(); m.forgetful || m.hasCopies(clock) {
+	if clock := r.clock(); m.forgetful || m.lapsing || m.hasCopies(clock) {
 		m.checkBounds(i, got)
 	} else if want := m.value(clock); !reflect.DeepEqual(got, want) {
 		m.fail("replica %d shows\n%v, want\n%v", i, got, want)
@@ -408,7 +414,7 @@ func (m *model) isWithinBounds(clock vclock.Clock, got any, least, most []liveWr
 	case json.Number:
 		n, _ := got.Int64()
 		if m.typ != HLL {
-			return m.isCountWithinBounds(n*m.sign, least)
+			return m.isCountWithinBounds(n*m.sign, least, most)
 		}
 		added := map[string]bool{}
 		for _, w := range least {
@@ -421,18 +427,19 @@ func (m *model) isWithinBounds(clock vclock.Clock, got any, least, most []liveWr
 
 // isCountWithinBounds checks each digit of a counter. Once the ledger has lost entries, a duplicate or removed increment may
 // count, but never more often than it was applied. No increment may be lost.
-func (m *model) isCountWithinBounds(total int64, least []liveWrite) bool {
+func (m *model) isCountWithinBounds(total int64, least, most []liveWrite) bool {
 	for n, r := range m.requests {
 		count, want := int(total>>(2*n)&3), 0
 		if slices.ContainsFunc(least, func(w liveWrite) bool { return w.request == r }) {
 			want = 1
 		}
-		if count < want || count > want && !m.forgetful || count > len(r.attempts) {
+		mayCount := m.forgetful || m.lapsing && slices.ContainsFunc(most, func(w liveWrite) bool { return w.request == r })
+		if count < want || count > want && !mayCount || count > len(r.attempts) {
 			return false
 		}
 		m.events["excess"] += count - want
 	}
-	return total >= 0 && (len(least) > 0 || m.forgetful)
+	return total >= 0 && (len(least) > 0 || m.forgetful || m.lapsing)
 }
 
 func wantEvents(t *testing.T, events map[string]int, names ...string) {
@@ -499,6 +506,22 @@ func TestRenewedValueKeepsTheOperationsOfAllReplicas(t *testing.T) {
 		})
 	}
 	wantEvents(t, events, "pause", "survey", "dormant", "deferred", "handoff", "restart")
+}
+
+// Expired content returns only through a renewal. An update without an expiry time renews nothing, even if its replica
+// has missed the time. The oracle gives bounds here, because such an update may or may not take the time of the others.
+func TestExpiredContentReturnsOnlyThroughARenewal(t *testing.T) {
+	events := map[string]int{}
+	for _, typ := range allTypes {
+		t.Run(typ.String(), func(t *testing.T) {
+			for seed := range 2 * *histories {
+				m := newModel(t, typ, seed, events)
+				m.steady, m.expiring, m.lapsing = true, true, true
+				m.run()
+			}
+		})
+	}
+	wantEvents(t, events, "pause", "survey", "dormant", "expiry kept", "handoff")
 }
 
 // reachableStates returns the encoded states that occur in one random history since its last reaping.

@@ -45,6 +45,7 @@ type oracleAttempt struct {
 	hasContext bool
 	replaced   vclock.Clock // the replica's clock before the attempt
 	expiry     int64        // as in Update
+	validUntil int64        // the expiry time that the attempt has set or kept, or 0 if its replica knew none
 	sketch     []string     // the elements of the whole sketch, which is written and removed as a unit
 }
 
@@ -90,13 +91,25 @@ func (o *oracle) lifeStart(clock vclock.Clock, removes reading) int64 {
 	return start
 }
 
+// hasExpired reports whether the attempt has expired before the life that began at start. An attempt without an expiry time
+// may have taken any time that was still to come, which the reading allAttempts assumes.
+func (o *oracle) hasExpired(clock vclock.Clock, a *oracleAttempt, start int64, removes reading) bool {
+	if a.validUntil != 0 {
+		return a.validUntil <= start
+	}
+
+	return removes == allAttempts && slices.ContainsFunc(o.attempts, func(b *oracleAttempt) bool {
+		return clock.Covers(b.dot) && a.time.Wall().UnixMilli() < b.expiry && b.expiry <= start
+	})
+}
+
 // liveWrites returns the writes that the clock covers and that have neither been removed nor expired, by item.
 func (o *oracle) liveWrites(clock vclock.Clock, removes reading) map[string][]liveWrite {
 	live, start := map[string][]liveWrite{}, o.lifeStart(clock, removes)
 	for _, a := range o.attempts {
 		for _, w := range a.request.writes {
 			isGone := func(b *oracleAttempt) bool {
-				hasExpired := o.now != 0 && b.expiry <= start
+				hasExpired := o.now != 0 && o.hasExpired(clock, b, start, removes)
 				return (b == a || removes == allAttempts) && clock.Covers(b.dot) &&
 					(hasExpired || w.retracted && !b.hasContext || o.isRemoved(clock, b, w.item))
 			}

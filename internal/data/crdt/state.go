@@ -18,7 +18,8 @@ type state struct {
 	deferred  []deferredRemoval
 	ledger    []ledgerEntry
 
-	// since is the time from which the value has existed without a gap, or 0 if that is unknown.
+	// since is the time from which the value has existed without a gap, or 0 if that is unknown. If the value
+	// has an expiry time, only the period in which it has had one counts.
 	// A state without entries does not store it.
 	since vclock.Time
 }

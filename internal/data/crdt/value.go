@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -131,6 +132,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	v, states, endless := Value{Type: t, state: &state{typ: t}}, 0, false
 	cutoff := expiryCutoff(o, now.UnixMilli())
 	var corrections []cancellation
+	var renewedSince vclock.Time
 	for i := range o.Siblings {
 		sibling := &o.Siblings[i]
 		if hasExpired(sibling, cutoff) || sibling.Deleted && sibling.ContentType != t.ContentType() {
@@ -147,6 +149,9 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			corrections = append(corrections, s.cancelled...)
 			continue
 		}
+		if sibling.Expiry != 0 {
+			renewedSince = earlierStart(renewedSince, s.since)
+		}
 		if states++; states > 1 {
 			s = joinCopies(v.state, s)
 		}
@@ -159,8 +164,11 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	if states > 1 {
 		v.state.settle()
 	}
-	if endless && !sharesExpiry(t, o, v.storedExpiry, now) {
-		v.storedExpiry = 0
+	v.state.since = cmp.Or(renewedSince, v.state.since)
+	v.state.dropRemovedByExpired(o, cutoff)
+
+	if endless && v.storedExpiry != 0 && !sharesExpiry(t, o, v.storedExpiry, now) {
+		v.storedExpiry = Never // Without any time, the next update would forget the renewals among the siblings.
 	}
 	if v.storedExpiry != Never {
 		v.Expiry = v.storedExpiry
@@ -172,8 +180,8 @@ func hasExpired(s *vclock.Sibling, now int64) bool {
 	return !s.Deleted && s.Expiry != 0 && s.Expiry <= now
 }
 
-// expiryCutoff returns the time at which a sibling must still have been alive to be a part of the value. An operation
-// extends the life of the whole value, so that includes each concurrent sibling that expired after the life began.
+// expiryCutoff returns the time at which a sibling must still have been alive to be a part of the value. A renewal
+// extends the life of the whole value, so that includes each concurrent sibling that expired after the renewals began.
 func expiryCutoff(o vclock.Object, now int64) int64 {
 	if !slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return hasExpired(&s, now) }) {
 		return now
@@ -185,7 +193,9 @@ func expiryCutoff(o vclock.Object, now int64) int64 {
 		changed = false
 		for i := range o.Siblings {
 			if s := &o.Siblings[i]; !isCounted[i] && !s.Deleted && !hasExpired(s, cutoff) {
-				cutoff = min(cutoff, lifeStart(s).Wall().UnixMilli())
+				if start, isRenewal := renewalStart(s); isRenewal {
+					cutoff = min(cutoff, start.Wall().UnixMilli())
+				}
 				isCounted[i], changed = true, true
 			}
 		}
@@ -193,14 +203,15 @@ func expiryCutoff(o vclock.Object, now int64) int64 {
 	return cutoff
 }
 
-// lifeStart returns the time since which the value in a sibling has existed.
-func lifeStart(sibling *vclock.Sibling) vclock.Time {
+// renewalStart returns the time since which a live sibling has kept the value from expiring. A state without an expiry time
+// renews nothing, unless an earlier release has written it: there, an operation without a time cleared the expiry.
+func renewalStart(sibling *vclock.Sibling) (start vclock.Time, isRenewal bool) {
 	if t := TypeOfContent(sibling.ContentType); t != None {
-		if s, err := decodeSibling(sibling, t, 0); err == nil {
-			return s.since
+		if s, err := decodeState(sibling.Value, t, 0); err == nil && s.since != 0 {
+			return s.since, sibling.Expiry != 0
 		}
 	}
-	return sibling.Time // The sibling is a plain value.
+	return sibling.Time, true // The sibling is a state of an earlier release, or a plain value.
 }
 
 // Exists reports whether the key has a value. A set or map that has been emptied exists until the key is deleted.

@@ -84,6 +84,23 @@ func TestReplicaThatHasMissedTheExpiryDoesNotClearIt(t *testing.T) {
 	}
 }
 
+// The fallback nodes add an element without having seen the set, and deliver their hints after the set has expired.
+func TestLateHintDoesNotBringAnExpiredValueBack(t *testing.T) {
+	runOnFiveNodes(t, "a set", func(_ *testing.T, c *stagedCluster) {
+		c.CutApart(c.nodes[:3], c.nodes[3:])
+		call{"POST", setKey + "?ttl=30s", `{"add":"expired"}`}.wantSuccess(c.owners[0])
+		call{"POST", setKey, `{"add":"hinted"}`}.wantSuccess(c.nodes[4])
+
+		time.Sleep(30 * time.Second)
+		c.owners[0].Want(404, "GET", "/v1"+setKey, "")
+		c.wantAfterRepair(setKey, `["hinted"]`)
+		c.wantExpiry(setKey, "")
+
+		call{"POST", setKey + "?ttl=1h", `{"add":"later"}`}.wantSuccess(c.other)
+		c.wantValues(c.other, setKey+"?r=all&pr=all", `["hinted","later"]`)
+	})
+}
+
 // The first owner still has the old value when it applies an operation that follows the acknowledged change.
 func TestOwnerThatHasMissedAChangeDoesNotKeepTheOldExpiry(t *testing.T) {
 	for name, tc := range map[string]struct {
