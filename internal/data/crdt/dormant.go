@@ -66,21 +66,29 @@ func (s *state) dropRemovedByExpired(o vclock.Object, cutoff int64) {
 		}
 
 		expired, err := decodeSibling(sibling, s.typ, valueSections)
-		if isPlainValue := err != nil || !expired.clock.Covers(sibling.Dot); isPlainValue {
-			continue
+		if isPlainValue := err != nil || !expired.clock.Covers(sibling.Dot); !isPlainValue {
+			s.dropRemovedBy(expired)
 		}
-
-		s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
-			_, isKept := slices.BinarySearchFunc(expired.entries, e, func(a, b entry) int { return compareEntries(&a, &b) })
-			return !isKept && expired.clock.Covers(e.dot)
-		})
-
-		r := remover{state: s}
-		for _, removal := range expired.deferred {
-			r.removeCovered(removal.path, vclock.Clock{removal.through})
-		}
-		r.finish()
 	}
+}
+
+// dropRemovedBy applies the removals of the other state to s, and takes none of its content.
+func (s *state) dropRemovedBy(other *state) {
+	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
+		_, isKept := slices.BinarySearchFunc(other.entries, e, func(a, b entry) int { return compareEntries(&a, &b) })
+		return !isKept && other.clock.Covers(e.dot)
+	})
+
+	r := remover{state: s}
+	for _, removal := range other.deferred {
+		r.removeCovered(removal.path, vclock.Clock{removal.through})
+	}
+	r.finish()
+
+	s.addCancellations(slices.DeleteFunc(other.cancelled, func(c cancellation) bool {
+		_, hasShare := s.shareOf(c.path, c.actor)
+		return c.duplicate || !hasShare
+	}))
 }
 
 // splitDeleted separates the states of which the update removes every operation. Nothing of those can return.

@@ -224,6 +224,13 @@ func TestExpiryDoesNotUndoARemoval(t *testing.T) {
 	a.apply(`{"remove":"removed","add":"expired"}`, withExpiry(time.Minute))
 	b.apply(`{"add":"uninformed"}`)
 	wantMerged(a.at(time.Hour), b.at(time.Hour), `["uninformed"]`)
+
+	a, b, _ = newReplicas(t, Map)
+	b.apply(incrementBy(100))
+	a.merge(b)
+	a.apply(`{"remove":"n_counter"}`, withExpiry(time.Minute))
+	b.apply(incrementBy(1))
+	wantMerged(a.at(time.Hour), b.at(time.Hour), `{"n_counter":1}`)
 }
 
 func TestTombstoneDoesNotKeepSiblingsFromSharingAnExpiry(t *testing.T) {

@@ -268,14 +268,14 @@ func (m *model) checkExpiry(i int) {
 	}
 
 	var asked []int64
-	mayBeEndless := m.forgetful || m.events["correction"] > 0 // Both leave dots that no ledger explains.
+	mayBeEndless := m.forgetful || m.lapsing || m.events["correction"] > 0 // All three leave dots that no ledger explains.
 	for _, a := range m.attempts {
 		if !r.clock().Covers(a.dot) {
 			continue
 		}
 		isDelete := a.request.body == ""
 		mayBeEndless = mayBeEndless || isDelete || a.expiry == Never
-		if hasLapsed := m.lapsing && a.expiry <= m.now; !isDelete && a.expiry != 0 && !hasLapsed {
+		if !isDelete && a.expiry != 0 {
 			asked = append(asked, a.expiry)
 		}
 	}
