@@ -91,6 +91,7 @@ func (c *cluster) applyToCounter(r vclock.Record, w vclock.Write, amount int64, 
 	if w.Deleted {
 		update = crdt.Update{Operation: crdt.Delete(crdt.Counter), Context: r.Object.Clock, HasContext: true}
 	}
+	update.Survey = crdt.Survey{Began: c.wallTime().UnixMilli(), Reach: crdt.SomeOperations} // The owners and the fallback node are apart.
 
 	after, _, err := crdt.Apply(r, &update, crdt.Replica{Actors: actors, Time: w.Time, Now: c.wallTime(), MaxBytes: 1 << 20})
 	if err != nil {

@@ -224,7 +224,7 @@ func TestModelRefutesOtherDesigns(t *testing.T) {
 		{
 			"a kept counter resurrects an expired increment",
 			model{design: keepRecordUntilReaping, isCounter: true, writes: 3}, (*state).resurrectsValue,
-			"blind write, deliver, write with ttl at owners, expire, blind write, deliver",
+			"blind write, deliver, blind write, write with ttl at owners, deliver, expire",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
