@@ -37,8 +37,8 @@ go_test() {
 		CGO_ENABLED=0 go run $RELEASE_FLAGS ./internal/devtools/testreport -log "test-results/$1.log" -expected-skips "${EXPECTED_SKIPS:-}"
 }
 
-# race_test NAME ARG...: is go_test with the race detector, which needs a C compiler. Go 1.26's detector crashes if two
-# processors run the timers of one synctest bubble at once. With one processor, it still finds unsynchronized accesses.
+# race_test NAME ARG...: is go_test with the race detector, which needs a C compiler.
+# One processor needs less CPU time, and the detector still finds unsynchronized accesses.
 race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags=browser -cpu 1 "${@:2}"; }
 
 # packages_except PATTERN: prints the packages whose paths do not match the regular expression.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-go.sh VERSION: warns if the standard library of a Go release, such as go1.26.8, has known vulnerabilities. The check needs no
+# check-go.sh VERSION: warns if the standard library of a Go release, such as go1.27.2, has known vulnerabilities. The check needs no
 # network and never fails a build. Raise the numbers below when "make vuln" reports the standard library.
 set -euo pipefail
 
@@ -9,7 +9,6 @@ if [[ ! $1 =~ ^go(1\.[0-9]+)(\.([0-9]+))? ]]; then
 fi
 series=${BASH_REMATCH[1]} patch=${BASH_REMATCH[3]:-0}
 case $series in
-1.26) fixed=10 ;;
 1.27) fixed=3 ;;
 *) fixed=0 ;;
 esac

@@ -97,20 +97,13 @@ function isDotSegment(name) {
 }
 function parseJson(text, rounded = JSON.parse(text)) {
   if (!/\d{16}/.test(text)) return rounded;
-  const marker = randomId();
-  let inString = false;
-  const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
-    if (token === '"') inString = !inString;
-    const isLarge = !inString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token));
-    return isLarge ? `"${marker}${token}"` : token;
-  });
-  return JSON.parse(marked, (_, value) => {
-    const isMarked = typeof value === "string" && value.startsWith(marker);
-    return isMarked ? BigInt(value.slice(marker.length)) : value;
-  });
+  return JSON.parse(text, keepLargeInteger);
+}
+function keepLargeInteger(_name, value, { source = "" }) {
+  const isLarge = /^-?\d+$/.test(source) && !Number.isSafeInteger(value);
+  return isLarge ? BigInt(source) : value;
 }
 function formatJson(root, { keepsNumbers } = {}) {
-  let marker = "";
   const text = JSON.stringify(root, (_, value) => {
     const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
     if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
@@ -118,11 +111,10 @@ function formatJson(root, { keepsNumbers } = {}) {
     }
     const needsExponent = keepsNumbers && typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
     if (typeof value !== "bigint" && !needsExponent) return value;
-    marker ||= randomId();
-    return marker + (needsExponent ? value.toExponential() : value);
+    return JSON.rawJSON(needsExponent ? value.toExponential() : String(value));
   });
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
-  return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
+  return text;
 }
 function proxyAdvice(target) {
   const [path] = target.split("?");

@@ -158,25 +158,24 @@ export function isDotSegment(name) {
 }
 
 /**
- * Parses JSON, and returns a bigint for each integer that a number could round. JSON.parse of Node.js 20 does not show a
- * reviver the source text, so those integers pass through it as strings with a random marker.
+ * Parses JSON, and returns a bigint for each integer that a number could round.
  * @param {string} text
  * @param {unknown} [rounded] The result of JSON.parse, if the caller has it already.
  * @returns {any}
  */
 export function parseJson(text, rounded = JSON.parse(text)) {
   if (!/\d{16}/.test(text)) return rounded;
-  const marker = randomId();
-  let inString = false;
-  const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
-    if (token === '"') inString = !inString;
-    const isLarge = !inString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token));
-    return isLarge ? `"${marker}${token}"` : token;
-  });
-  return JSON.parse(marked, (_, value) => {
-    const isMarked = typeof value === "string" && value.startsWith(marker);
-    return isMarked ? BigInt(value.slice(marker.length)) : value;
-  });
+  return JSON.parse(text, keepLargeInteger);
+}
+
+/**
+ * @param {string} _name
+ * @param {unknown} value
+ * @param {{source?: string}} context
+ */
+function keepLargeInteger(_name, value, { source = "" }) {
+  const isLarge = /^-?\d+$/.test(source) && !Number.isSafeInteger(value);
+  return isLarge ? BigInt(source) : value;
 }
 
 /**
@@ -185,7 +184,6 @@ export function parseJson(text, rounded = JSON.parse(text)) {
  * @param {{keepsNumbers?: boolean}} [options] With keepsNumbers, a large number gets an exponent, so that it is not read as a bigint.
  */
 export function formatJson(root, { keepsNumbers } = {}) {
-  let marker = "";
   const text = JSON.stringify(root, (_, value) => {
     const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
     if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
@@ -193,11 +191,10 @@ export function formatJson(root, { keepsNumbers } = {}) {
     }
     const needsExponent = keepsNumbers && typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
     if (typeof value !== "bigint" && !needsExponent) return value;
-    marker ||= randomId();
-    return marker + (needsExponent ? value.toExponential() : value);
+    return JSON.rawJSON(needsExponent ? value.toExponential() : String(value));
   });
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
-  return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
+  return text;
 }
 
 /**

@@ -2,13 +2,12 @@ package batch
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/internal/base/jsonsyntax"
 	"cartwheel/internal/data/keyops"

@@ -2,11 +2,10 @@ package batch
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/internal/data/keyops"
 )

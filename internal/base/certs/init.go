@@ -9,8 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // The entries that Init creates in addition to the nodes' directories.
@@ -41,7 +40,7 @@ var uuidRegexp = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
 // files. It returns the cluster's UUID. It never overwrites a file, and after an error it removes
 // the entries that it has created.
 func Init(dir string, p Plan) (cluster string, err error) {
-	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), uuid.NewString())
+	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), uuid.New().String())
 	if !uuidRegexp.MatchString(cluster) {
 		return "", fmt.Errorf(`cluster %q: use the UUID from the "cluster" field of "cartwheel status --json"`, p.Cluster)
 	}

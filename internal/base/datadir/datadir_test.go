@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 )
 
@@ -216,7 +216,7 @@ func TestLoadDetectsCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	writeTestFile(t, filepath.Join(path, identityFile), strings.Replace(string(identity), d.Node(), uuid.NewString(), 1))
+	writeTestFile(t, filepath.Join(path, identityFile), strings.Replace(string(identity), d.Node(), uuid.New().String(), 1))
 	wantOpenError(t, path, "is corrupt")
 }
 

@@ -13,8 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/base/timeutil"
@@ -146,7 +145,7 @@ func loadFile[T any](s Store, name, description string, decode func([]byte) (T, 
 
 // newRing returns the initial ring of a new cluster, without members.
 func (f *Bootstrapper) newRing() ring.Document {
-	doc := ring.Document{Cluster: uuid.NewString(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
+	doc := ring.Document{Cluster: uuid.New().String(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
 	if f.cfg.Cluster != "" {
 		// Nodes with the same certificates can bootstrap two clusters, for example if one node
 		// starts without --join. The label keeps their nodes from communicating, and the realm

@@ -4,8 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"cartwheel/paxos"
 	"cartwheel/ring"
@@ -17,7 +16,7 @@ import (
 // agreed, and fails if a lost member still responds. It does nothing if a majority of the voters is
 // reachable.
 func (c *Reconfigurer) ForceRemoveWithoutMajority(ctx context.Context, lost []string) error {
-	label := uuid.NewString()
+	label := uuid.New().String()
 	return c.decideRing(ctx, true, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		if checkMajority(p.doc, p.reports) == "" {
 			return nil, "", nil

@@ -3,9 +3,8 @@ package crdt
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/internal/base/jsonsyntax"
 )

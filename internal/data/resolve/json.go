@@ -2,11 +2,10 @@ package resolve
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // parser parses JSON into values. It relies on jsontext to reject duplicate field names, because JSON parsers disagree

@@ -2,9 +2,8 @@ package resolve
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // kind is the type of a JSON value. Values of different kinds sort in the order of these constants.

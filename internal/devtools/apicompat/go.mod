@@ -1,6 +1,6 @@
 module cartwheel/internal/devtools/apicompat
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cartwheel v0.0.0

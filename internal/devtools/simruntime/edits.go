@@ -27,6 +27,12 @@ func replaceHasher(name string) edit {
 	return edit{file: mapsDir + name, anchor: " typ.Hasher(", replacement: " simHash(typ, ", mayRepeat: true}
 }
 
+// replaceInlineHash does the same for a file that calls the hash functions directly.
+func replaceInlineHash(name string) edit {
+	const choice = "if memHashAESImplemented && UseAeshash {"
+	return edit{file: mapsDir + name, anchor: choice, replacement: "if simHasAddress(typ.Key) { hash = m.seed } else " + choice, mayRepeat: true}
+}
+
 const mapsDir = "internal/runtime/maps/"
 
 // edits removes each cause of differences between two runs. The directory "added" has the
@@ -39,11 +45,12 @@ var edits = []edit{
 	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = rand32()"),
 
 	// A thread may start at any time, so it must not take one of the seeded numbers.
-	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
+	replace("runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(bootstrapRand())"),
+	replace("runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = bootstrapRand()"),
 
 	// The hash functions have the same keys in every process.
-	replace("runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(simMix(uint64(i + 1)))"),
-	replace("runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = simMix(uint64(i + 1))"),
+	replace(mapsDir+"runtime_alg.go", "uintptr(bootstrapRand())", "uintptr(simHashKey(i))"),
+	replace(mapsDir+"runtime_alg.go", "key[i] = bootstrapRand()", "key[i] = simHashKey(i)"),
 
 	// The bubble has its own run queue, whose order no other goroutine can affect.
 	insertAfter("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
@@ -83,8 +90,8 @@ var edits = []edit{
 	replaceHasher("map.go"),
 	replaceHasher("table.go"),
 	replaceHasher("runtime.go"),
-	replaceHasher("runtime_fast32.go"),
-	replaceHasher("runtime_fast64.go"),
+	replaceInlineHash("runtime_fast32.go"),
+	replaceInlineHash("runtime_fast64.go"),
 	replace(mapsDir+"table.go", "maxTableCapacity = 1024", "maxTableCapacity = 8192"),
 	insertBefore(mapsDir+"table.go", "t.split(typ, m)", "simCheckSplit(typ)"),
 

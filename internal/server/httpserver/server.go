@@ -60,7 +60,8 @@ func New(handler http.Handler, cfg Config) *Server {
 		ConnState:      s.onConnState,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
 	}
-	allowAnyHeaderCount(s.http)
+	// A client may send each index term in its own line. MaxHeaderBytes and the header budget bound the memory.
+	s.http.MaxHeaderValueCount = s.http.MaxHeaderBytes
 	return s
 }
 

@@ -2,12 +2,11 @@ package web
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Programs compare the codes of errors, so a code must never change. docs/reference/errors-and-limits.md lists them.

@@ -32,8 +32,8 @@ func RequireNodeJS(t *testing.T) {
 	if _, err := fmt.Sscanf(string(version), "v%d", &major); err != nil {
 		t.Fatal(err)
 	}
-	if major < 20 {
-		t.Skipf("the JavaScript client needs Node.js 20 or later, but version %d is installed", major)
+	if major < 26 {
+		t.Skipf("the JavaScript client needs Node.js 26 or later, but version %d is installed", major)
 	}
 }
 

@@ -56,9 +56,7 @@ func fastTempDir(t *testing.T) string {
 // Run runs test in a synctest bubble. Afterwards it stops all nodes, and prints their log
 // if the test has failed. The test must not call t.Parallel.
 func Run(t *testing.T, test func(t *testing.T, env *Env)) {
-	// Go 1.26's race detector shares one state among all timers of a bubble, and crashes when two
-	// processors run such timers at once. With one processor it still finds unsynchronized accesses.
-	// One processor also needs less CPU time, with or without the race detector.
+	// One processor needs less CPU time, and the race detector still finds unsynchronized accesses.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	disks := fastTempDir(t) // must outlive the bubble
 	synctest.Test(t, func(t *testing.T) {

@@ -2,10 +2,9 @@ package recordfile
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/internal/base/jsonsyntax"
 )

@@ -2,13 +2,12 @@ package recordfile
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/client"
 	"cartwheel/internal/base/jsonsyntax"

@@ -2,11 +2,10 @@ package terms
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Extractor finds the terms of several declarations in one pass over a JSON value. It is immutable.

@@ -83,11 +83,11 @@ func TestInstallPlainBuildRunsAndWarns(t *testing.T) {
 func TestPackagingWarnsAboutVulnerableGo(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]string{
-		"go1.26.9":            "build with Go 1.26.10",
-		"go1.26.2 X:nodwarf5": "build with Go 1.26.10",
+		"go1.27.2":            "build with Go 1.27.3",
+		"go1.27.1 X:nodwarf5": "build with Go 1.27.3",
 		"go1.27rc1":           "build with Go 1.27.3",
 		"devel 0a1b2c":        "is not a release of Go",
-		"go1.26.10":           "",
+		"go1.27.10":           "",
 		"go1.28.0":            "",
 	} {
 		got := runBash(t, lab.Root, `packaging/check-go.sh "$1" 2>&1`, version)
