@@ -271,7 +271,7 @@ func checkOlderNodes(t *testing.T, env *nodetest.Env) {
 	older := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("X-Cartwheel-Receipt", "n=3 ring=1")
-		w.WriteHeader(map[string]int{"GET": 404, "PUT": 204}[r.Method])
+		w.WriteHeader(map[string]int{"GET": 404, "POST": 204}[r.Method])
 	})}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = older.Serve(listener) })
@@ -313,7 +313,7 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 		c.learn(bucket)
 		c.takeWritten()
 		c.putAll(bucket)
-		return strings.Contains(c.takeWritten()["10.0.0.5:80"], "PUT ")
+		return strings.Contains(c.takeWritten()["10.0.0.5:80"], "POST ")
 	})
 }
 

@@ -68,7 +68,7 @@ func TestFraming(t *testing.T) {
 
 		{"OPTIONS", "OPTIONS KEY HTTP/1.1", "", "", "405" + nextServed, ""},
 		{"TRACE", "TRACE KEY HTTP/1.1", "", "", "405" + nextServed, ""},
-		{"CONNECT", "CONNECT elsewhere:80 HTTP/1.1", "", "", "405" + nextServed, ""},
+		{"CONNECT", "CONNECT elsewhere:80 HTTP/1.1", "", "", "405", ""}, // What follows may be meant for a tunnel.
 		{"an unknown method", "FROB KEY HTTP/1.1", "", "", "501" + nextServed, ""},
 		{"an upgrade", "GET KEY HTTP/1.1", "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAAP__\r\n", "", "404" + nextServed, ""},
 	} {

@@ -128,14 +128,23 @@ func (s *scenario) cutOff(d *driver, endpoints ...*outageEndpoint) {
 
 // keyWithOneOwner returns a new key of which only one owner is alive.
 func (s *scenario) keyWithOneOwner(bucketType, prefix string) string {
+	return s.findKey(bucketType, prefix, false)
+}
+
+// keyForRetries returns a new key with the majority of its owners that a retry needs.
+func (s *scenario) keyForRetries(bucketType, prefix string) string {
+	return s.findKey(bucketType, prefix, true)
+}
+
+func (s *scenario) findKey(bucketType, prefix string, hasMajority bool) string {
 	for i := range 200 {
 		key := fmt.Sprint(prefix, i)
 		_, err := s.admin.Get(s.Context(), s.key(bucketType, key), client.GetOptions{})
-		if errors.As(err, new(*client.QuorumError)) {
+		if errors.As(err, new(*client.QuorumError)) != hasMajority {
 			return key
 		}
 	}
-	s.Fatal("every key has a majority of its owners")
+	s.Fatal("no key has the wanted number of owners")
 	return ""
 }
 
@@ -203,9 +212,10 @@ func callsInOutage(s *scenario) {
 	expectFailures(slices.Concat(working, deletion, []request{{Op: "next"}})...)
 
 	// The client must find a node that has returned, although the other nodes keep responding.
+	returned := s.keyForRetries("counters", "returned")
 	dead[0].inject(noFault)
 	e2e.Eventually(s.T, e2e.ShortTimeout, "the client uses the node that has returned", func() error {
-		if r := try(increment("returned")); r.Error != "" {
+		if r := try(increment(returned)); r.Error != "" {
 			return errors.New(r.Message)
 		}
 		return nil
@@ -298,8 +308,9 @@ func lastEndpointFails(s *scenario) {
 
 	endpoints[1].losePower()
 	endpoints[0].inject(noFault)
+	likes := s.keyForRetries("counters", "likes")
 	for range 3 {
-		d.do(increment("likes"))
+		d.do(increment(likes))
 	}
 	if count := endpoints[1].Attempts.Load(); count > 1 {
 		s.Errorf("the endpoint that has failed last got %d attempts, want at most 1", count)
