@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"runtime/debug"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -106,6 +108,14 @@ func (g *trigger) fire() error {
 		(*do)()
 	}
 	return nil
+}
+
+// fireOutsideFlush ignores the syncs of flushes, because an action that waits for a flush would wait for itself.
+func (g *trigger) fireOutsideFlush(*os.File) error {
+	if strings.Contains(string(debug.Stack()), "badgerEvents.SyncDirectory") {
+		return nil
+	}
+	return g.fire()
 }
 
 // tableWriteHook calls a function when a new table has been written, before the table is synced.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -48,7 +47,7 @@ func playIngestions(t *testing.T, history string, random *rand.Rand) {
 		t: t, random: random, peer: vclock.NewActors(99),
 		objects: map[Key]vclock.Object{}, observed: map[Key]uint64{},
 	}
-	defer fsync.Observe(func(*os.File) error { return m.written.fire() })()
+	defer fsync.Observe(m.written.fireOutsideFlush)()
 
 	cfg := ingestConfig(t.TempDir())
 	observerOf(&cfg).Committed = m.observe

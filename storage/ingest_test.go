@@ -172,7 +172,7 @@ func TestRecordThatIsDroppedDuringAnIngestionStaysDropped(t *testing.T) {
 
 		// The first sync follows the table's write, and the second one starts its installation.
 		var synced trigger
-		defer fsync.Observe(func(*os.File) error { return synced.fire() })()
+		defer fsync.Observe(synced.fireOutsideFlush)()
 		var hasCompacted bool
 		synced.set(func() {
 			s.write(copyName(0))
