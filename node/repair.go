@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/cleanup"
+	"cartwheel/internal/repair/hintcheck"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/internal/repair/recovery"
 	"cartwheel/internal/repair/throttle"
@@ -29,7 +30,6 @@ type repair struct {
 	antiEntropy  *antientropy.Manager
 	scrubber     *antientropy.ScrubService
 	handoff      *hintedhandoff.Handoff
-	hintFailures hintFailures
 	cleanup      *cleanup.Cleaner
 	cleanupPeers *cleanup.PeerService
 	recovery     *recovery.Guard
@@ -100,7 +100,9 @@ func (n *Node) openRepair() error {
 	c := n.cfg.Handoff
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops, n.mustLogDelivery}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
 	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
-	c.Prepare = n.prepareHint
+	c.Prepare = hintcheck.New(wire(n, hintcheck.Config{
+		Store: n.store, CheckStore: r.recovery.CheckStore, Get: n.coordinator.Get, N: n.props.NVal, Logger: n.log,
+	})).Prepare
 	c.W, c.HasVersions = n.props.WriteQuorum, cleanup.NewHasVersions(n.peers.Call)
 	r.handoff = hintedhandoff.New(wire(n, c))
 	n.openCleanup()

@@ -1,9 +1,11 @@
-package node
+// Package hintcheck cancels the duplicate increments in a hint before that hint is delivered.
+package hintcheck
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"cartwheel/hintedhandoff"
@@ -14,7 +16,25 @@ import (
 	"cartwheel/vclock"
 )
 
-// prepareHint returns the objects to deliver for a hint. If the hint is a busy counter that this node
+// Config holds the dependencies of a [Checker].
+type Config struct {
+	Store      *storage.Store
+	CheckStore func() error // returns an error while the store is stale
+	Get        func(context.Context, quorum.GetRequest) (quorum.GetResult, error)
+	N          func(name string) int
+	Logger     *slog.Logger
+}
+
+// Checker prepares the hints of one node. It is safe for concurrent use.
+type Checker struct {
+	cfg      Config
+	failures hintFailures
+}
+
+// New returns a checker, which starts no goroutine.
+func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
+
+// Prepare returns the objects to deliver for a hint. If the hint is a busy counter that this node
 // has incremented, it first compares the hint with the key's other copies. An increment could
 // otherwise count twice:
 //
@@ -29,31 +49,31 @@ import (
 //
 // After an error, the hint is delivered but kept, so that a later pass can add the correction.
 // When the errors have lasted for crdt.RecentRetryAge, the node warns, and keeps the hint only until W owners have it.
-func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (hintedhandoff.Prepared, error) {
+func (c *Checker) Prepare(ctx context.Context, owner string, hint hintedhandoff.Hint) (hintedhandoff.Prepared, error) {
 	unchanged := hintedhandoff.Prepared{Stored: hint.Object}
 	if !crdt.TypeOf(hint.Object).HasIncrements() {
 		return unchanged, nil
 	}
 
 	// The comparison could spread a value that revalidation is about to quarantine.
-	if err := n.repair.recovery.CheckStore(); err != nil {
+	if err := c.cfg.CheckStore(); err != nil {
 		return unchanged, err
 	}
 
 	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
-	prepared, err := n.cancelDuplicatesInHint(ctx, key, hint.Object)
+	prepared, err := c.cancelDuplicatesInHint(ctx, key, hint.Object)
 	if err == nil {
-		n.repair.hintFailures.forget(key)
+		c.failures.forget(key)
 		return prepared, nil
 	}
 
-	failingFor := n.repair.hintFailures.record(key, time.Now())
+	failingFor := c.failures.record(key, time.Now())
 	if failingFor <= crdt.RecentRetryAge {
 		return prepared, fmt.Errorf("could not compare the hint of a counter with its owners: %w", err)
 	}
 
-	n.repair.hintFailures.forget(key)
-	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "bucket", ring.BucketOf(hint.Name), "err", err)
+	c.failures.forget(key)
+	c.cfg.Logger.Warn("could not compare a hint with its owners, so a retried increment may count twice", "bucket", ring.BucketOf(hint.Name), "err", err)
 	return prepared, nil
 }
 
@@ -62,25 +82,25 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 // The hint stores only the correction, because a long partition may have filled the hint space. The
 // other copies are still sent with it. A recipient that lacks the retry could otherwise count neither
 // attempt for a while, or prune the correction before the retry arrives.
-func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (hintedhandoff.Prepared, error) {
+func (c *Checker) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (hintedhandoff.Prepared, error) {
 	unchanged := hintedhandoff.Prepared{Stored: hint}
-	isBusy, err := n.store.HasForgottenIncrements(key)
+	isBusy, err := c.cfg.Store.HasForgottenIncrements(key)
 	if err != nil || !isBusy {
 		return unchanged, err
 	}
 
 	// The retry may be in a hint for another owner. That owner has it before this node deletes that
 	// hint, so the hints must be read first.
-	ofHints, err := n.readLocalHints(key)
+	ofHints, err := c.readLocalHints(key)
 	if err != nil {
 		return unchanged, err
 	}
 
 	// If too few owners reply, those few may still have the retry.
-	ofOwners, readErr := n.readOwners(ctx, key.Name)
+	ofOwners, readErr := c.readOwners(ctx, key.Name)
 	others, _ := vclock.Merge(ofHints, ofOwners)
 
-	corrected, err := n.correctHint(ctx, key, others)
+	corrected, err := c.correctHint(ctx, key, others)
 	if err != nil || corrected.Missing() {
 		return unchanged, cmp.Or(readErr, err)
 	}
@@ -88,26 +108,26 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint
 }
 
 // correctHint cancels the increments that both a hint and others have, and returns the stored hint.
-func (n *Node) correctHint(ctx context.Context, key storage.Key, others vclock.Object) (vclock.Object, error) {
+func (c *Checker) correctHint(ctx context.Context, key storage.Key, others vclock.Object) (vclock.Object, error) {
 	done := make(chan error, 1)
-	n.store.CancelDuplicates(key, others, func(err error) { done <- err })
+	c.cfg.Store.CancelDuplicates(key, others, func(err error) { done <- err })
 
 	select {
 	case err := <-done:
 		if err != nil {
 			return vclock.Object{}, err
 		}
-		return n.store.Get(key)
+		return c.cfg.Store.Get(key)
 	case <-ctx.Done():
 		return vclock.Object{}, ctx.Err()
 	}
 }
 
 // readLocalHints returns the merge of this node's hints of a key, for whichever owners they are.
-func (n *Node) readLocalHints(key storage.Key) (merged vclock.Object, _ error) {
-	for _, hints := range n.store.Hints() {
+func (c *Checker) readLocalHints(key storage.Key) (merged vclock.Object, _ error) {
+	for _, hints := range c.cfg.Store.Hints() {
 		key.Hint = hints.Owner
-		o, err := n.store.Get(key)
+		o, err := c.cfg.Store.Get(key)
 		if err != nil {
 			return vclock.Object{}, err
 		}
@@ -118,14 +138,14 @@ func (n *Node) readLocalHints(key storage.Key) (merged vclock.Object, _ error) {
 
 // readOwners needs a majority of a key's owners, and also waits for the others that are up.
 // Without a majority, it returns an error together with the object of the owners that have replied.
-func (n *Node) readOwners(ctx context.Context, name string) (vclock.Object, error) {
+func (c *Checker) readOwners(ctx context.Context, name string) (vclock.Object, error) {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return vclock.Object{}, err
 	}
 
-	got, err := n.coordinator.Get(ctx, quorum.GetRequest{Key: key, Partial: true, Options: quorum.Options{
-		N: n.props.NVal(name), R: quorum.LevelQuorum, WantedR: quorum.LevelAll, NotFoundOK: true,
+	got, err := c.cfg.Get(ctx, quorum.GetRequest{Key: key, Partial: true, Options: quorum.Options{
+		N: c.cfg.N(name), R: quorum.LevelQuorum, WantedR: quorum.LevelAll, NotFoundOK: true,
 		Timeout: hintedhandoff.PrepareTimeout,
 	}})
 	return got.Object, err
