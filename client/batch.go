@@ -99,6 +99,8 @@ type BatchOptions struct {
 	// Scan says that the gets at the start of the batch belong to a pass over many keys, which are read only once.
 	// The nodes then read those keys together and do not cache them. Sorted keys are the cheapest.
 	Scan bool
+	// FirstAttempt promises that no [BatchOp.RequestID] has been sent before, as in [PutOptions.FirstAttempt].
+	FirstAttempt bool
 }
 
 // ErrReadLimit means that a get has no result because of [BatchOptions.ReadLimit]. Send the get again in another batch.
@@ -129,7 +131,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 
 	// One attempt number covers all lines of a request, and a caller's id rules out the number 1.
 	newID := newTimedID
-	if slices.ContainsFunc(ops, BatchOp.hasCallersID) {
+	if !opts.FirstAttempt && slices.ContainsFunc(ops, BatchOp.hasCallersID) {
 		newID = NewRequestID
 	}
 
@@ -302,10 +304,12 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 		header.Set(headerScan, "true")
 	}
 	switch {
-	case isRetry, slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):
+	case isRetry:
 		header.Set(headerAttempt, "2")
-	case !slices.ContainsFunc(b.ops[from:end], BatchOp.hasCallersID):
+	case b.opts.FirstAttempt, !slices.ContainsFunc(b.ops[from:end], BatchOp.hasCallersID):
 		header.Set(headerAttempt, "1")
+	case slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):
+		header.Set(headerAttempt, "2")
 	}
 	resp, err := b.c.do(ctx, call{
 		method: http.MethodPost, path: b.path, v1: b.isV1(), query: query, header: header,

@@ -108,7 +108,8 @@ func TestFullClusterRecoversByDeletes(t *testing.T) {
 					nodes[1].Delete(keys...)
 				case "deletes with a request id":
 					for i, key := range keys {
-						nodes[1].Want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+key, "", "X-Cartwheel-Request-Id", fmt.Sprintf("%032x", i+1))
+						id := fmt.Sprintf("%x", vclock.TimedRequestID(time.Now(), vclock.RequestID{15: byte(i)}))
+						nodes[1].Want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+key, "", "X-Cartwheel-Request-Id", id, "X-Cartwheel-Attempt", fmt.Sprint(1+i%2))
 					}
 				default:
 					c := clientOf(env, nodes[1])

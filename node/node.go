@@ -26,6 +26,7 @@ import (
 	"cartwheel/internal/data/actors"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/listing"
@@ -108,7 +109,8 @@ type Node struct {
 	drainer       *httpserver.Drainer
 	admission     *admission.Controller // nil if it is turned off
 	api           *httpapi.API
-	keyTasks      concurrent.Pool // runs the lines of batches, and the reads of lists with values
+	keyTasks      concurrent.Pool // runs the lines of batches, the reads of lists with values, and claims
+	claims        *claims.Service
 	coordinator   *quorum.Coordinator
 	linearizable  *cas.Service
 	localReplica  *replica.Local

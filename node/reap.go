@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/internal/repair/recovery"
@@ -34,6 +35,9 @@ func (n *Node) openReapState() error {
 
 // reapRules returns the properties of a key's bucket that decide when its records are reaped.
 func (n *Node) reapRules(name string) (b reap.Bucket) {
+	if claims.IsClaim(name) {
+		return reap.Bucket{MaxTTL: claims.Period}
+	}
 	if key, err := ring.ParseName(name); err == nil {
 		bucket := n.props.Set().Bucket(key.Type, key.Bucket)
 		if b.LastWriteWins = bucket.Lossy(); bucket.TTLEver {

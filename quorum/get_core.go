@@ -77,6 +77,7 @@ type getCore struct {
 	isPatient     bool // see roundOptions.patience
 	enoughReplies int  // see repliesToStop
 	votesOnly     bool // see roundOptions
+	isTiny        bool // see GetRequest
 	asksAllOwners bool // see roundOptions
 	isPRImplied   bool // see GetRequest
 	partial       bool // see GetRequest.Partial

@@ -115,7 +115,7 @@ func (g *getCore) queryMoreReplicas(calls []getCall) []getCall {
 // nextReadKind returns the kind of read to send to an additional replica. It requests the full
 // object, unless one has already arrived or been requested.
 func (g *getCore) nextReadKind() callKind {
-	if g.lacksObject() && !g.hasPendingFullRead() {
+	if g.isTiny || g.lacksObject() && !g.hasPendingFullRead() {
 		return readFull
 	}
 	return readDigest

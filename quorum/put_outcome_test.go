@@ -62,17 +62,6 @@ func TestOwnerRemembersAnAppliedUpdateWhileItTriesAnotherOwner(t *testing.T) {
 	})
 }
 
-func TestReplayedIdempotencyKeyIsFoundOnOtherOwners(t *testing.T) {
-	runWithOwners(t, "an update", func(t *testing.T, _ *testCluster, nodes []*testNode) {
-		r := newIncrement(t, 1)
-		r.RequestID = r.RequestID.Lasting()
-		seedUpdate(t, r, nodes[1:3]...)
-
-		nodes[0].mustUpdate(t, r)
-		wantMints(t, nodes[:3], 0, 0, 0)
-	})
-}
-
 func TestInterruptedNodeReplacesTheLastWriteThatItHasMissed(t *testing.T) {
 	runWithOwners(t, "a put without an id", func(t *testing.T, _ *testCluster, nodes []*testNode) {
 		r := newForgottenPut(nodes[1:3]...)

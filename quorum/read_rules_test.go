@@ -26,7 +26,7 @@ func parseReceivedWrite(t *testing.T, words string) (w ReceivedWrite) {
 		"context": &w.HasContext, "condition": &w.HasConditions, "id": &w.HasRequestID, "idempotency-key": &w.HasIdempotencyKey,
 		"v1": &w.AsksToReplace, "context-required": &w.LacksRequiredContext, "generated": &w.IsKeyGenerated,
 		"lww": &w.IsLastWriteWins, "typed": &w.HasDataType, "removal": &w.IsRemoval, "session": &w.HasSessionWrites,
-		"retry": &w.MayBeRetry, "2nd": &w.IsCertainRetry, "tight": &w.HasTightTimeout,
+		"retry": &w.IsCertainRetry, "applied": &w.WasApplied,
 	})
 	return w
 }
@@ -50,8 +50,7 @@ func TestReasonsForPut(t *testing.T) {
 		"context-required":           ForMissingContext,
 		"context-required generated": 0,
 
-		"id generated retry tight":     0,
-		"id generated retry tight 2nd": ForRetry,
+		"id context applied": ForRetry,
 	} {
 		if got := parseReceivedWrite(t, facts).ReasonsForPut(); got != want {
 			t.Errorf("a put with %q has the reasons %b, want %b", facts, got, want)
@@ -67,16 +66,17 @@ func TestIdempotencyKeyKeepsItsStricterRulesInAPost(t *testing.T) {
 
 func TestReasonsForDelete(t *testing.T) {
 	for facts, want := range map[string]ReadReasons{
-		"":                        ForDeletion,
-		"id":                      ForDeletion | ForRetry,
-		"context":                 0,
-		"context id":              0,
-		"context lww":             0,
-		"context id lww":          ForRetry,
-		"context idempotency-key": ForRetry,
-		"context condition":       ForCondition,
-		"typed id":                ForDeletion,
-		"typed id condition":      ForDeletion | ForCondition | ForRetry,
+		"":                         ForDeletion,
+		"id":                       ForDeletion | ForRetry,
+		"context":                  0,
+		"context id":               0,
+		"context lww":              0,
+		"context id lww":           ForRetry,
+		"context idempotency-key":  ForRetry,
+		"context condition":        ForCondition,
+		"typed id":                 ForDeletion,
+		"typed id context applied": ForRetry,
+		"typed id condition":       ForDeletion | ForCondition | ForRetry,
 	} {
 		if got := parseReceivedWrite(t, facts).ReasonsForDelete(); got != want {
 			t.Errorf("a delete with %q has the reasons %b, want %b", facts, got, want)
@@ -140,7 +140,7 @@ func parseRoutedWrite(t *testing.T, words string) (w routedWrite) {
 	var isRetry, isUnnumbered, needsOneReplica, isNoOwner, isAlone bool
 	setFacts(t, words, map[string]*bool{
 		"retry": &isRetry, "unnumbered": &isUnnumbered, "w=1": &needsOneReplica, "non-owner": &isNoOwner, "alone": &isAlone,
-		"id": &w.hasRequestID, "idempotency-key": &w.hasIdempotencyKey, "lww": &w.isLastWriteWins,
+		"id": &w.hasRequestID, "lww": &w.isLastWriteWins,
 		"update": &w.isUpdate, "removal": &w.isRemoval, "repeat": &w.isRepeat, "prechecked": &w.hasReadMajority,
 		"forwarded": &w.wasForwarded, "passed-on": &w.passesOn, "store-asks": &w.storeAsksRead,
 		"interrupted": &w.wasInterrupted, "cut-off": &w.appearsCutOff, "marked": &w.hasRetryMarker,
@@ -176,7 +176,6 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		"lww retry":                      0,
 		"lww id retry":                   forReachability | forOverwrite,
 		"lww id retry non-owner":         forReachability,
-		"lww id retry idempotency-key":   forReachability | forOverwrite,
 		"lww id retry update":            forReachability | forUpdate,
 		"lww id forwarded marked":        forOverwrite,
 		"lww id forwarded marked repeat": forRepeat,
@@ -193,14 +192,12 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 
 		"id update":                      0,
 		"id update unnumbered":           0,
-		"id update idempotency-key":      forUpdate,
 		"id update retry forwarded":      forUpdate,
 		"id update retry passed-on":      forReachability,
 		"id update retry non-owner":      forReachability,
 		"id update passed-on store-asks": forUpdate,
 
 		"id update removal":                      forRemoval,
-		"id update removal idempotency-key":      forRemoval,
 		"id update removal passed-on":            0,
 		"id update removal passed-on store-asks": forRemoval,
 

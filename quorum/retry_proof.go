@@ -56,17 +56,19 @@ func (g *getCore) hasDoubt() bool {
 // readForRepeat looks for an earlier attempt on a majority of the owners. If too few of them reply, its error is a
 // refusal after which the receiving node tries the next candidate, which may reach more owners.
 func (p *putOp) readForRepeat(ctx context.Context) error {
+	earlierBase := p.base
 	for range maxRepeatReads {
 		plan := p.planRead(forRepeat)
 		plan.RequestID = p.request.RequestID
 		plan.since = p.sinceForPeers()
 
 		if err := p.readBase(ctx, plan); err != nil {
-			text := fmt.Sprintf("another node may have stored the write, and too few owners replied to repeat it safely (%v)", err)
+			text := fmt.Sprintf("another node may have stored the write, and too few owners replied to repeat it safely (%v); try again later", err)
 			return &RefusedError{Reason: Failed, Text: text}
 		}
 		if plan.since == 0 || !p.describeSearch().mayRepeatWrite() {
 			p.provenSince = plan.since
+			p.dropBaseOfNewDelete(earlierBase)
 			return nil
 		}
 
@@ -74,6 +76,25 @@ func (p *putOp) readForRepeat(ctx context.Context) error {
 		p.request.Timeout -= repeatReadPause
 	}
 	return errForgotten
+}
+
+// mayHaveForgottenAlone reports whether the remaining owner may have applied a retry that needs no majority. If no
+// owner replies, the retry proceeds. See isTimedRetry.
+func (p *putOp) mayHaveForgottenAlone(ctx context.Context) bool {
+	if p.sinceForPeers() == 0 {
+		return false
+	}
+
+	plan := p.planRead(forRepeat)
+	plan.R, plan.RequestID, plan.since = 1, p.request.RequestID, p.request.Since
+	return p.readBase(ctx, plan) == nil && p.describeSearch().mayRepeatWrite()
+}
+
+// dropBaseOfNewDelete keeps a delete from merging the values that the search has read, which a full disk would refuse.
+func (p *putOp) dropBaseOfNewDelete(earlierBase *vclock.Object) {
+	if p.request.Deleted && !p.mustRead && !p.describeSearch().hasFound {
+		p.base = earlierBase
+	}
 }
 
 // describeSearch collects the results of the reads for a repeat.
@@ -103,11 +124,20 @@ func (p *putOp) sinceForPeers() int64 {
 	return p.request.Since
 }
 
-// isTimedRetry reports whether the client's retry is stored like a repeat. A write that accepts one replica of several has
-// chosen availability instead.
+// isTimedRetry reports whether the client's retry is stored like a repeat. While most owners are down, a write that
+// accepts one replica has chosen availability instead, and asks only the remaining owner.
 func (p *putOp) isTimedRetry() bool {
-	acceptsMinority := p.replicasToReach() == 1 && len(p.core.route.owners) > 1
-	return p.mayForward && p.request.Since != 0 && !acceptsMinority
+	if !p.mayForward || p.request.Since == 0 {
+		return false
+	}
+
+	route, responsive := &p.core.route, 0
+	for _, owner := range route.owners {
+		if route.isUp(owner) && !route.isFailing(owner) {
+			responsive++
+		}
+	}
+	return responsive > len(route.owners)/2 || p.replicasToReach() > 1
 }
 
 // sinceOfRepeat returns the Since of this node's own repeats, given the time for which the node has had the put.

@@ -54,29 +54,6 @@ func TestReplacedWritesAreRemembered(t *testing.T) {
 	}
 }
 
-func TestIdempotencyKeysEvictTheOldestFirst(t *testing.T) {
-	r := newIdempotencyKeys(10)
-	id := func(i int) vclock.RequestID { return vclock.RequestID{2: byte(i)}.Lasting() }
-	now := vclock.Object{Clock: vclock.Clock{{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 200}}}
-	for i := range 200 {
-		r.recordReplaced(key("k"), []vclock.Sibling{{RequestID: id(i),
-			Dot: vclock.Dot{Actor: now.Clock[0].Actor, Counter: uint64(i + 1)}}}, now)
-		for j := max(0, i-9); j <= i; j++ {
-			if !r.wasReplaced(key("k"), id(j), now) {
-				t.Fatalf("after %d, %d is forgotten", i, j)
-			}
-		}
-		if n := len(r.younger) + len(r.older); n > 20 {
-			t.Fatalf("%d entries", n)
-		}
-	}
-	for k, i := range map[Key]vclock.RequestID{key("k"): id(0), key("other"): id(199), key("none"): {}} {
-		if r.wasReplaced(k, i, now) {
-			t.Errorf("%v: remembers %v", k, i)
-		}
-	}
-}
-
 func TestDid(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	k, id := key("k"), vclock.RequestID{2: 7}.Lasting()
@@ -87,7 +64,7 @@ func TestDid(t *testing.T) {
 	}
 	mustPut(t, s, k, blindWrite("beside"))
 	mustMerge(t, s, k, first)
-	if n := len(s.idempotencyKeys.younger); n != 0 {
+	if n := len(s.recentWrites.younger); n != 0 {
 		t.Errorf("%d siblings take room among the replaced ones", n)
 	}
 	second := mustPut(t, s, k, vclock.Write{Context: first.Clock, RequestID: vclock.RequestID{9}, Value: []byte("two")})

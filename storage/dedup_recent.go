@@ -81,9 +81,11 @@ func hasJustVanished(s *vclock.Sibling, now vclock.Object) bool {
 		vanishedAt = time.UnixMilli(s.Expiry)
 	}
 
-	// A partition can hold back the first attempt of a retry for any length of time.
+	// A partition can hold back the first attempt of a retry for any length of time. Many values that
+	// expire together must not displace the writes of busy keys.
 	isRecent := vanishedAt.Sub(s.Time.Wall()) <= retryWindow
-	return isRecent || now.WasRetried(s.RequestID)
+	mayBeRetriedLate := now.WasRetried(s.RequestID) || s.RequestID.IsLasting() && !hasFreed(now, s.RequestID)
+	return isRecent || mayBeRetriedLate
 }
 
 func (r *recentWrites) record(k Key, s *vclock.Sibling, now vclock.Object, isProven bool) {
@@ -147,6 +149,12 @@ func (r *recentWrites) recall(k Key, id vclock.RequestID, o vclock.Object) (rece
 		w, ok = r.older[request]
 	}
 	return w, ok && o.Clock.Covers(w.dot)
+}
+
+// knows reports whether recall finds a write with this id.
+func (r *recentWrites) knows(k Key, id vclock.RequestID, o vclock.Object) bool {
+	_, isKnown := r.recall(k, id, o)
+	return isKnown
 }
 
 // wasReplaced reports whether recall finds a write with both the id and the content of w.

@@ -2,7 +2,7 @@ package vclock
 
 import "testing"
 
-// These tests show the anomalies of last-write-wins that docs/reference/request-ids.md admits. In each
+// These tests show the anomalies of last-write-wins that docs/develop/retries.md admits. In each
 // of them, two replicas have stored attempts of one request without knowing of each other.
 
 // anomalyReplica is a replica of a last-write-wins key.

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,11 +68,19 @@ func TestRetryKeepsALaterWriteDuringTheReturnToATotalN(t *testing.T) {
 			return slices.Contains(owners, ahead[0].View().Self) && slices.Contains(owners, ahead[1].View().Self)
 		})]
 
-		behind[0].WriteIdempotent(204, "PUT", path, "earlier", "1")
+		id := []string{"Content-Type", "text/plain", "X-Cartwheel-Request-Id", strings.Repeat("1", 32), "X-Cartwheel-Attempt"}
+		behind[0].Want(204, "PUT", path, "earlier", append(id, "1")...)
 		ahead[0].Want(204, "PUT", path, "later", "Content-Type", "text/plain")
-		retry := ahead[0].WriteIdempotent(204, "PUT", path, "earlier", "1")
 
-		nodetest.WantContains(t, ahead[0].Want(409, "GET", path, ""), `"later"`)
-		nodetest.WantContains(t, retry, "may be a retry")
+		// The retry is refused, unless this zone also has most owners of its id.
+		retry, err := ahead[0].Request("PUT", path, "earlier", append(id, "2")...)
+		nodetest.Must(t, err)
+		if retry.Status != 503 {
+			nodetest.WantContains(t, retry, "may be a retry")
+		}
+
+		read, err := ahead[0].Request("GET", path, "")
+		nodetest.Must(t, err)
+		nodetest.WantContains(t, read, "later")
 	})
 }

@@ -16,7 +16,7 @@ func (q *Request) runUpdate() *web.Error {
 	if e := cmp.Or(checkUpdateHeaders(q.c, q.header), q.ParseIdempotencyKey()); e != nil {
 		return e
 	}
-	if e := q.bindKey(); e != nil {
+	if e := cmp.Or(q.bindKey(), q.parseRequestID()); e != nil {
 		return e
 	}
 	return q.runSingle()
@@ -49,7 +49,7 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 	return nil
 }
 
-// ParseUpdate implements [keyops.Source]. It also parses the request id, whose error ranks below those of the operation.
+// ParseUpdate implements [keyops.Source].
 func (q *Request) ParseUpdate(t crdt.Type, body []byte) (update *crdt.Update, _ error) {
 	const growth = 16 // The parsed form of a list of short elements is this much larger than its JSON.
 	var e *web.Error
@@ -64,7 +64,7 @@ func (q *Request) ParseUpdate(t crdt.Type, body []byte) (update *crdt.Update, _ 
 	if e == nil {
 		e = q.rejectEmptyContext(update)
 	}
-	if e := cmp.Or(e, q.parseRequestID()); e != nil {
+	if e != nil {
 		return nil, e
 	}
 	q.removesUnseen = update.RequiresRead()

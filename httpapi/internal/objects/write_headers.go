@@ -35,7 +35,8 @@ func (q *Request) ParseIdempotencyKey() *web.Error {
 // The id is zero if the header is absent.
 func (q *Request) parseRequestID() *web.Error {
 	text := web.HeaderValue(q.header, "X-Cartwheel-Request-Id")
-	if text == "" {
+	isEmptyByMistake := q.v1 && len(q.header["X-Cartwheel-Request-Id"]) > 0
+	if text == "" && !isEmptyByMistake {
 		return nil
 	}
 	if len(text) == 36 && text[8] == '-' && text[13] == '-' && text[18] == '-' && text[23] == '-' {

@@ -34,6 +34,10 @@ func (op *Op) delete(ctx context.Context) error {
 	case state == writeNew && len(op.Context) == 0 && !op.HasContext:
 		op.Context = got.Object.Context()
 	}
+	if err := op.awaitClaim(); err != nil {
+		return err
+	}
+
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,
 		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion), HasRead: why != 0,
 		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.

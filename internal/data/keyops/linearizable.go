@@ -58,6 +58,10 @@ func (op *Op) runLinearizable(ctx context.Context) (err error) {
 		if conditions, err = op.prepareLinearizableWrite(&request); err != nil {
 			return err
 		}
+		if err = op.awaitClaim(); err != nil {
+			return err
+		}
+		request.Timeout = op.Options.Timeout
 	}
 	ttl := op.Bucket.TTL
 	outlivesTTL := ttl != 0 && request.Value.Expiry > op.now().Add(ttl).UnixMilli()

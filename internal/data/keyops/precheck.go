@@ -18,9 +18,8 @@ func (op *Op) describeWrite() quorum.ReceivedWrite {
 		HasConditions:        op.Conditional,
 		HasRequestID:         op.RequestID != vclock.RequestID{},
 		HasIdempotencyKey:    op.IdempotencyKey != "",
-		MayBeRetry:           attempt.Of(op.Attempt) != attempt.First,
+		WasApplied:           op.history.WasApplied,
 		IsCertainRetry:       attempt.Of(op.Attempt) == attempt.CertainRetry,
-		HasTightTimeout:      op.KeyGenerated && op.Options.Timeout < op.Config.TimeFor(quorum.PostRoundTrips),
 		AsksToReplace:        op.Replace,
 		LacksRequiredContext: op.Bucket.RequireContext && !op.HasContext && len(op.Context) == 0,
 		IsKeyGenerated:       op.KeyGenerated,
@@ -42,9 +41,6 @@ const (
 	writeSuperseded                   // the write is a retry, and its value has been replaced
 )
 
-const uncheckedPostWarning = "This POST could not look for an earlier attempt, because its timeout was too short or too few owners replied. " +
-	"If it is a retry, it may have brought back a value that was replaced."
-
 // precheck reads the object if there is a reason to, and returns an error if the write must not proceed. It takes no lock,
 // so two concurrent writers can both pass.
 //
@@ -62,20 +58,18 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		got, seen, err = op.findValuesToReplace(ctx, &read, got, err)
 	}
 	switch {
-	case err != nil && op.describeWrite().MayRepeatPost() && op.describeWrite().IsCertainRetry:
+	case err != nil && op.describeWrite().MayRepeatPost():
 		return writeNew, got, errRetryUnconfirmed
-	case err != nil && read.Tolerates(err):
+	case err != nil && read.Tolerates(err) && !op.history.WasApplied:
 		reliesOnOwner := why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy
-		if op.describeWrite().MayRepeatPost() {
-			op.warn(uncheckedPostWarning)
-		} else if reliesOnOwner {
+		if reliesOnOwner {
 			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
 			op.Options.PW = cmp.Or(op.Options.PW, 1)
 		}
 	case err != nil:
 		op.Result.Receipt = got.Receipt
 		return writeNew, got, err
-	case got.Object.HasRequest(op.RequestID), op.Bucket.DataType != crdt.None && crdt.HasRequest(got.Object, op.RequestID):
+	case op.hasAppliedRequest(got.Object):
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
 		got, err = op.confirmInZones(ctx, &read, got)
@@ -89,6 +83,12 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		}
 		current := op.view(got.Object, got.Receipt)
 		if err = op.checkCurrent(current, why); err != nil {
+			op.isRuledOut = true
+			if op.mayHaveForgottenAttempt(got.Object) {
+				op.Result.Outcome = OutcomeUnknown
+				return writeNew, got, errForgotten
+			}
+
 			op.Result.View = current
 			return writeNew, got, err
 		}
@@ -98,6 +98,12 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		op.Context, got = seen, quorum.GetResult{}
 	}
 	return writeNew, got, nil
+}
+
+// hasAppliedRequest reports whether the object itself shows that the write has been applied.
+func (op *Op) hasAppliedRequest(o vclock.Object) bool {
+	isUpdate := op.Action == Update || op.Bucket.DataType != crdt.None
+	return o.HasRequest(op.RequestID) || isUpdate && crdt.HasRequest(o, op.RequestID)
 }
 
 // confirmInZones completes the precheck of a superseded retry, given its read and the result got. It reads again with
@@ -194,6 +200,7 @@ func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.Ge
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && read.Reasons.Has(quorum.ForRetry) {
 		missed.R1Suffices = false // The plan would raise r=1 to a majority again.
 	}
+	got.Did = got.Did || op.history.WasApplied
 	op.readFellShort = op.readFellShort || got.Receipt.FellShort
 	op.hasReadMajority = err == nil && read.Reasons.Has(quorum.ForRetry) && (read.R.IsZoned() || !op.Options.WritesLocally())
 	return got, err

@@ -49,12 +49,7 @@ func isSiblingLimit(err error) bool {
 // putOnce runs the precheck and the write. It asks for the value only after the precheck, so that a client need not send a
 // value that would be rejected.
 func (op *Op) putOnce(ctx context.Context, expiry int64) error {
-	w := op.describeWrite()
-	if w.SkipsReadBeforePost() {
-		op.warn(uncheckedPostWarning)
-	}
-
-	why := w.ReasonsForPut()
+	why := op.describeWrite().ReasonsForPut()
 	state, got, err := op.precheck(ctx, why)
 	if err != nil {
 		return err
@@ -114,6 +109,10 @@ const shortReadWarning = "Fewer owners than the bucket's r replied to the read b
 // write completes a put or update from the fields of op, and sends it to the coordinator. An error with Result.Stored means
 // that Result.Object lacks writes which the session has seen, and must not be shown.
 func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
+	if err := op.awaitClaim(); err != nil {
+		return err
+	}
+
 	put.Key, put.RequestID, put.Attempt, put.Options = op.Key, op.RequestID, op.Attempt, op.Options
 	put.HasReadMajority = op.hasReadMajority
 	put.Since = op.retriesSince

@@ -7,10 +7,13 @@ import (
 )
 
 // since returns a time, in Unix milliseconds, before which no node has received the write. The result is 0 unless the
-// client has sent a timed id, either as the request id or as an Idempotency-Key of 32 hexadecimal digits.
+// write has an earlier claim, or the client has sent a timed id as the request id or as an Idempotency-Key of 32 hexadecimal digits.
 //
 // A derived id has no time, so call since before identifyPut, identifyDelete or applyIdempotencyKey.
 func (op *Op) since() int64 {
+	if op.history.Since != 0 {
+		return op.history.Since
+	}
 	if op.IdempotencyKey == "" {
 		return op.RequestID.Since(op.now())
 	}

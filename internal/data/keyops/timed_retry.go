@@ -2,7 +2,9 @@ package keyops
 
 import (
 	"cartwheel/internal/base/attempt"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
+	"cartwheel/vclock"
 )
 
 var errForgotten = reject(Conflict, "the outcome of this write is unknown, because the key's owners no longer remember whether an "+
@@ -19,6 +21,18 @@ func (op *Op) identifyTimedRetry() {
 	if op.retriesSince != 0 {
 		op.Attempt = max(op.Attempt, attempt.CertainRetry.Number())
 	}
+}
+
+// mayHaveForgottenAttempt reports whether the object may include an earlier attempt of a timed retry without showing its id.
+func (op *Op) mayHaveForgottenAttempt(o vclock.Object) bool {
+	if op.retriesSince == 0 || o.LatestTime().Wall().UnixMilli() < op.retriesSince {
+		return false
+	}
+
+	if op.Bucket.DataType != crdt.None {
+		return !crdt.RemembersUpdatesSince(o, op.retriesSince)
+	}
+	return !o.RemembersWritesSince(op.retriesSince)
 }
 
 // explainForgotten turns the owners' refusal of a timed retry into an unknown outcome. It returns any other error unchanged.

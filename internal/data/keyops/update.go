@@ -32,6 +32,12 @@ func (op *Op) update(ctx context.Context) error {
 	put.Update.Precision = op.Bucket.HLLPrecision
 	op.identifyTimedRetry()
 	op.applyIdempotencyKey(purposeUpdate)
+	if op.history.WasApplied {
+		if isSkipped, err := op.skipForgottenUpdate(ctx, t); isSkipped || err != nil {
+			return err
+		}
+	}
+
 	err = op.write(ctx, &put)
 	if !op.Result.Stored {
 		return err
@@ -45,6 +51,22 @@ func (op *Op) update(ctx context.Context) error {
 		op.showUpdated(t, err != nil)
 	}
 	return nil
+}
+
+// skipForgottenUpdate acknowledges the replay of an update whose id the key has forgotten. If the key knows the id, the update
+// is sent again, which changes nothing and reaches the replicas that have missed it.
+func (op *Op) skipForgottenUpdate(ctx context.Context, t crdt.Type) (isSkipped bool, _ error) {
+	state, got, err := op.precheck(ctx, quorum.ForRetry)
+	if err != nil || state != writeSuperseded {
+		return false, err
+	}
+
+	op.Result.Object, op.Result.Receipt = got.Object, got.Receipt
+	op.warn(replayWarning)
+	if op.ReturnBody {
+		op.showUpdated(t, false)
+	}
+	return true, nil
 }
 
 // showUpdated makes the result show the value after an acknowledged update. If there is none to show, the result has a

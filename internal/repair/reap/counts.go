@@ -43,9 +43,9 @@ func (e *reapTimes) keepEarliest(f reapTimes) {
 	*e = reapTimes{min(e.Deleted, f.Deleted), min(e.Due, f.Due), min(e.TTLDrop, f.TTLDrop)}
 }
 
-// reapTimesOf computes the reap times of an object. See dueTime for hasIdempotencyKey.
-func (b Bucket) reapTimesOf(o vclock.Object, hasIdempotencyKey bool) reapTimes {
-	return b.reapTimesWithDue(o, b.dueTime(o, hasIdempotencyKey))
+// reapTimesOf computes the reap times of an object.
+func (b Bucket) reapTimesOf(o vclock.Object) reapTimes {
+	return b.reapTimesWithDue(o, b.dueTime(o))
 }
 
 // earliestReapTimesOf returns a lower bound for the times that a search computes. It runs for
@@ -54,7 +54,7 @@ func (b Bucket) earliestReapTimesOf(o vclock.Object) reapTimes {
 	if register.Is(o) {
 		return b.reapTimesWithDue(o, b.deadFrom(o))
 	}
-	return b.reapTimesWithDue(o, min(b.dueTime(o, false), freeTime(o)))
+	return b.reapTimesWithDue(o, min(b.dueTime(o), freeTime(o)))
 }
 
 func (b Bucket) reapTimesWithDue(o vclock.Object, due int64) reapTimes {

@@ -38,7 +38,7 @@ func TestTypedRecordWithAnIdempotencyKeyIsKeptForADay(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := (Bucket{}).dueTime(record.Object, false); got != c.want {
+		if got := (Bucket{}).dueTime(record.Object); got != c.want {
 			t.Errorf("%s: due at %d, want %d", name, got, c.want)
 		}
 	}

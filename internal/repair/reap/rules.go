@@ -67,14 +67,12 @@ func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 // dueTime returns the time that must lie Config.After in the past before o may be reaped.
 //
 // Reaping also discards a key's request ids, and a client may retry a write with an Idempotency-Key
-// much later. A record with such a write is therefore kept for a day. hasIdempotencyKey means that
-// the store remembers such a write that is no longer a sibling of o. A linearizable key is kept for
+// much later. A record with such a write is therefore kept for a day. A linearizable key is kept for
 // as long as its request table has an entry.
-func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
+func (b Bucket) dueTime(o vclock.Object) int64 {
 	if register.Is(o) {
 		return max(b.deadFrom(o), register.KeepUntil(o))
 	}
-	hasIdempotencyKey = hasIdempotencyKey || crdt.HasIdempotencyKey(o)
 	delaysReaping := func(s vclock.Sibling) bool {
 		id := s.RequestID
 		if s.IsFreed() {
@@ -82,7 +80,7 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 		}
 		return id.IsLasting() && !o.IsBrief(id)
 	}
-	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, delaysReaping) {
+	if crdt.HasIdempotencyKey(o) || slices.ContainsFunc(o.Siblings, delaysReaping) {
 		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
 	}
 	return b.deadFrom(o)

@@ -112,7 +112,7 @@ func (s search) examine(key storage.Key, o vclock.Object, isOutline bool) {
 		return
 	}
 	counts := s.cfg.Counts
-	e := counts.bucketOf(key.Name).reapTimesOf(o, s.cfg.Store.Remembers(key))
+	e := counts.bucketOf(key.Name).reapTimesOf(o)
 	keptUntil := e.Due
 	if isOutline {
 		e.Due = min(e.Due, Bucket{}.deadFrom(o)) // An outline does not show the size of its values.

@@ -220,7 +220,7 @@ func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byt
 		if err != nil {
 			return nil, err
 		}
-		due := r.cfg.Counts.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
+		due := r.cfg.Counts.bucketOf(rec.name).dueTime(o)
 		result := verifyConfirmed
 		switch cutoff := int64(p.since); {
 		case o.Digest() != rec.digest, min(due, freeTime(o)) > cutoff:

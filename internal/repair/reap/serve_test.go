@@ -167,13 +167,11 @@ func TestOwnerConfirmsOnlyIdenticalRecordsThatAreDue(t *testing.T) {
 	})
 }
 
-// A retry of the write would otherwise resurrect the value.
-func TestDeletedWriteWithAnIdempotencyKeyIsKeptForADay(t *testing.T) {
+// A retry of the delete could otherwise remove a later value.
+func TestDeleteWithAnIdempotencyKeyIsKeptForADay(t *testing.T) {
 	withNode(t, func(t *testing.T, x *testNode) {
-		put := valueAt(testCutoff - 1)
-		put.RequestID = vclock.RequestID{15: 1}.Lasting()
 		deletion := tombstoneAt(testCutoff)
-		deletion.Context = x.write(keyOf("k"), put).Clock
+		deletion.RequestID = vclock.RequestID{15: 1}.Lasting()
 		x.write(keyOf("k"), deletion)
 
 		x.must(x.lead())
@@ -183,12 +181,6 @@ func TestDeletedWriteWithAnIdempotencyKeyIsKeptForADay(t *testing.T) {
 			if err != nil || got[0] != want {
 				t.Errorf("the response for the cutoff %d is %v, %v, want %d", cutoff, got, err, want)
 			}
-		}
-
-		// After a restart, only the sibling shows the idempotency key.
-		deletion.RequestID = vclock.RequestID{15: 2}.Lasting()
-		if due := x.bucket.dueTime(vclock.Record{}.Put(deletion, x.actors).Object, false); due != testCutoff+day {
-			t.Errorf("a delete with an idempotency key is due at %d, want %d", due, testCutoff+day)
 		}
 	})
 }

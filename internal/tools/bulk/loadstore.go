@@ -187,6 +187,7 @@ func (l *Loader) writeItems(ctx context.Context, items []*loadItem, isConsistent
 		if i.exceedsObjectLimit() {
 			i.err = errSiblingsTooLarge
 		}
+		i.mayHaveBeenSent = i.mayHaveBeenSent || l.Resume != nil && i.hadRecord
 	}
 
 	items = itemsAt(items, writing)

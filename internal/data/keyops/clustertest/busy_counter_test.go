@@ -37,8 +37,10 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 				m.Want(204, "POST", test.path, test.increment, numberedAttempt(id, attempt)...)
 			}
 			first, second := c.nodes[test.first], c.nodes[test.second]
-			increment(first, 1, 1)
-			increment(second, 1, 2)
+			sentAt := time.Now()
+			first.Want(204, "POST", test.path, test.increment, timedAttempt(sentAt, 1)...)
+			time.Sleep(5 * time.Second) // Without the owners, only a retry with w=1 is applied.
+			second.Want(204, "POST", test.path+alone, test.increment, timedAttempt(sentAt, 2)...)
 
 			for i := range laterIncrements {
 				increment(first, 2+i, 1)
@@ -176,12 +178,15 @@ func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
 		first, second := c.other, c.forwarder
 		c.CutApart(c.nodes[:3], c.nodes[3:])
 
-		second.Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
-		retryOwner := first.Store.Hints()[0].Owner
+		sentAt := time.Now()
+		time.Sleep(5 * time.Second) // Without the owners, only a retry with w=1 is applied.
+		second.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
 		time.Sleep(time.Second)
+		retryOwner := first.Store.Hints()[0].Owner
 		c.CutApart(c.nodes[3:4], c.nodes[4:])
 
-		for i := range laterIncrements + 1 {
+		first.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
+		for i := range laterIncrements {
 			first.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
 		}
 

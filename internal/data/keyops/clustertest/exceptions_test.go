@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/testkit/nodetest"
 )
 
-// Each of these tests stages one exception from docs/reference/request-ids.md, and most also stage a similar case that is
+// Each of these tests stages one exception from docs/develop/retries.md, and most also stage a similar case that is
 // safe. If an exception no longer occurs, remove its row from that page.
 
 func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
@@ -203,9 +203,8 @@ func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 	}
 }
 
-// Broken connections lose the first attempt's copies. All owners then acknowledge the later writes, so no quorum avoids this case.
-func TestRepeatMissesAnAttemptWhoseCopiesWereLost(t *testing.T) {
-	longtest.LeaveToCheck(t, "it only stages a documented exception")
+// Broken connections lose the first attempt's copies, and all owners then acknowledge the later writes.
+func TestRepeatIsRefusedIfTheCopiesOfItsWriteWereLost(t *testing.T) {
 	longtest.Heavy(t)
 	runOnFiveNodes(t, "last-write-wins", func(t *testing.T, c *stagedCluster) {
 		first := c.owners[0]
@@ -229,10 +228,10 @@ func TestRepeatMissesAnAttemptWhoseCopiesWereLost(t *testing.T) {
 
 		c.separate(c.nodes[1:], first)
 		c.Net.Heal(c.owners[1].Host(), c.forwarder.Host())
-		if got := status(); got != 204 {
+		if got := status(); got != 503 {
 			t.Fatalf("the repeat got status %d", got)
 		}
-		c.wantAfterRepair(lwwKey, "1")
+		c.wantAfterRepair(lwwKey, "3")
 	})
 }
 
@@ -247,8 +246,8 @@ func TestRetryInAnotherZoneMissesItsFirstAttempt(t *testing.T) {
 			nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 				nodes := env.StartDataCentres([]string{"a", "b"})
 				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
-				nodes[0].SetProps(204, "lww", `{"allow_mult":false}`)
-				env.AwaitMetadata(nodes)
+				nodes[0].SetProps(204, "lww", `{"allow_mult":false,"n_val":6,"r":"local_quorum","w":"local_quorum"}`)
+				env.AwaitInSync(nodes)
 				env.CutApart(nodes[:3], nodes[3:])
 
 				nodes[0].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 1)...)

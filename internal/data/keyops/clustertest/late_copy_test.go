@@ -12,13 +12,13 @@ import (
 const busyKey = "/buckets/busy/keys/k"
 
 // isolateFirstAttempt cuts off the first owner with the only copy of a put of the value 1, whose retry
-// succeeds at the second owner. attempt numbers the retry, and is 0 for curl's loop.
+// succeeds at the second owner. attempt numbers the retry, and is 0 for a retry without a number.
 func (c *stagedCluster) isolateFirstAttempt(attempt int) {
 	first := c.owners[0]
 	call{"PUT", busyKey + "?w=all", "0"}.wantSuccess(first)
 	_, context := c.read(first, busyKey)
 	headers := func(number int) []string {
-		return append(numberedAttempt(1, min(number, attempt)), "X-Cartwheel-Context", context)
+		return append(numberedAttempt(1, number), "X-Cartwheel-Context", context)
 	}
 
 	c.separate(c.nodes[1:], first)
@@ -37,13 +37,13 @@ func TestReplacedRetryDoesNotReturn(t *testing.T) {
 		reader    int
 		isDeleted bool
 	}{
-		"curl":                       {props: `{}`, reader: 0},
+		"no number":                  {props: `{}`, reader: 0},
 		"numbered attempts":          {props: `{}`, attempt: 2, reader: 1},
 		"a delete":                   {props: `{}`, reader: 4, isDeleted: true},
 		"two replicas":               {props: `{"n_val":2,"r":2,"w":1,"dw":1}`, reader: 0},
 		"five replicas and a delete": {props: `{"n_val":5,"r":2,"w":4}`, attempt: 2, reader: 0, isDeleted: true},
 	}
-	for name, test := range longtest.SampleByName(t, cases, "curl", "five replicas and a delete") {
+	for name, test := range longtest.SampleByName(t, cases, "no number", "five replicas and a delete") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			c.other.SetProps(204, "busy", test.props)
 			c.AwaitMetadata(c.nodes)
@@ -112,17 +112,6 @@ func TestLastWriteWinsRetryAsksTheOtherOwners(t *testing.T) {
 
 			c.nodes[at].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
 			c.wantValues(c.other, lwwKey+"?r=all", "3")
-		})
-	}
-}
-
-func TestLastWriteWinsRetryNeedsNoOtherOwner(t *testing.T) {
-	longtest.Heavy(t)
-	for _, lost := range longtest.SampleOf([]int{2}, 3) {
-		runOnFiveNodes(t, fmt.Sprint(lost, " owners are cut off"), func(_ *testing.T, c *stagedCluster) {
-			c.CutApart(c.nodes[:lost], c.nodes[lost:])
-			c.nodes[lost].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
-			c.wantAfterRepair(lwwKey, "1")
 		})
 	}
 }

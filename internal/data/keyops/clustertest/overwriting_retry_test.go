@@ -71,7 +71,7 @@ func TestRetriedDeleteSucceedsOnFullDisks(t *testing.T) {
 		time.Sleep(15 * time.Second) // The circuit breakers close.
 		context := nodes[0].Want(200, "GET", "/v1"+lwwKey, "").Header.Get("X-Cartwheel-Context")
 
-		nodes[0].Want(204, "DELETE", "/v1"+lwwKey, "", append(numberedAttempt(1, 2), "X-Cartwheel-Context", context)...)
+		nodes[0].Want(204, "DELETE", "/v1"+lwwKey, "", append(timedAttempt(time.Now(), 2), "X-Cartwheel-Context", context)...)
 		nodes[1].Want(404, "GET", lwwKey, "")
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
-	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -44,7 +43,7 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 	}
 }
 
-func TestOnlyNumberedRetryOfPostNeedsOwners(t *testing.T) {
+func TestRetryOfPostNeedsOwners(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
 		for _, sinceCut := range longtest.SampleOf([]time.Duration{3 * time.Second}, time.Minute) {
@@ -59,14 +58,7 @@ func TestOnlyNumberedRetryOfPostNeedsOwners(t *testing.T) {
 							env.Net.Partition([]string{owner.Host()}, []string{nodes[3].Host(), nodes[4].Host()})
 						}
 						time.Sleep(sinceCut)
-						if attempt == "second" {
-							refusal := nodes[4].Want(503, "POST", "/v1/buckets/b/keys", "1", headers...)
-							nodetest.WantContains(t, refusal, "too few owners replied to apply it safely")
-							return
-						}
-
-						retry := nodes[4].Want(201, "POST", "/v1/buckets/b/keys", "1", headers...)
-						nodetest.WantContains(t, retry, "could not look for an earlier attempt")
+						nodes[4].Want(503, "POST", "/v1/buckets/b/keys", "1", headers...)
 					})
 				})
 			}
@@ -94,54 +86,4 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 		nodetest.WantContains(t, retry, "fewer owners than w have confirmed")
 		c.wantValues(nodes[0], key, "3")
 	})
-}
-
-// The timeout has room for the write, but not for a read before it.
-func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
-	longtest.Heavy(t)
-	runOnFiveNodes(t, "round trips of 100 ms", func(t *testing.T, c *stagedCluster) {
-		link := memnet.Link{Delay: 50 * time.Millisecond}
-		for i, a := range c.nodes {
-			for _, b := range c.nodes[:i] {
-				c.Net.SetLink(a.Host(), b.Host(), link)
-				c.Net.SetLink(b.Host(), a.Host(), link)
-			}
-		}
-		time.Sleep(time.Minute) // The nodes learn the distance.
-
-		hurried := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys?timeout=150", "1", unnumberedAttempt(1)...)
-		nodetest.WantContains(t, hurried, "could not look for an earlier attempt")
-
-		patient := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys", "1", unnumberedAttempt(2)...)
-		if warning := patient.Header.Get("X-Cartwheel-Warning"); warning != "" {
-			t.Errorf("a POST with the default timeout warns: %s", warning)
-		}
-	})
-}
-
-// Only the missing owners may know an earlier attempt, so the reply of a fallback node proves nothing.
-func TestPostWarnsOnlyWhileMostOwnersAreMissing(t *testing.T) {
-	longtest.Heavy(t)
-
-	for _, quorums := range longtest.SampleOf([]string{"r=1&w=3", "r=3&w=1"}, "r=2&w=2") {
-		runOnFiveNodes(t, quorums, func(t *testing.T, c *stagedCluster) {
-			wantWarning := func(id int, isWanted bool) {
-				t.Helper()
-				resp := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys?"+quorums, "1", unnumberedAttempt(id)...)
-
-				hasWarned := resp.Header.Get("X-Cartwheel-Warning") != ""
-				if hasWarned != isWanted {
-					t.Errorf("POST %d should warn: %t, but got %v", id, isWanted, resp)
-				}
-			}
-
-			c.CutApart(c.owners[1:], []*nodetest.Node{c.owners[0], c.other, c.forwarder})
-			wantWarning(1, true)
-
-			c.Net.HealAll()
-			c.AwaitUp(c.nodes...)
-			c.AwaitInSync(c.nodes)
-			wantWarning(2, false)
-		})
-	}
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
+	"cartwheel/vclock"
 )
 
 // onlyStubs makes every value leave the cache at once.
@@ -25,7 +27,8 @@ func TestOverwriteCausesNoLookup(t *testing.T) {
 		env.AwaitInSync(nodes)
 		value := ""
 		for i := range 60 {
-			headers := [][]string{nil, {"Idempotency-Key", fmt.Sprint(i)}, {"X-Cartwheel-Request-Id", fmt.Sprintf("%032x", i+1)}}[i%3]
+			timedID := fmt.Sprintf("%x", vclock.TimedRequestID(time.Now(), vclock.RequestID{15: byte(i)}))
+			headers := [][]string{nil, {"Idempotency-Key", timedID, "X-Cartwheel-Attempt", "1"}, numberedAttempt(i+1, 1)}[i%3]
 			value = fmt.Sprint(i, strings.Repeat("v", 1000))
 			lookups, writes := count()
 			// With w=3, no replica is still behind when the next write reads the key.

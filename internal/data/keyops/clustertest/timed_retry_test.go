@@ -19,11 +19,18 @@ type timedWrite struct {
 	headers []string
 }
 
+// timedAttempt returns the headers of an attempt whose id has the given time.
+func timedAttempt(created time.Time, number int) []string {
+	id := vclock.TimedRequestID(created, vclock.RequestID{15: 1})
+	return []string{"Content-Type", "application/json", "X-Cartwheel-Request-Id", fmt.Sprintf("%x", id), "X-Cartwheel-Attempt", fmt.Sprint(number)}
+}
+
 // newTimedWrite gives a write a new id. A put or delete gets the key's context if withContext is set.
 func (c *stagedCluster) newTimedWrite(write call, withContext bool, clockError time.Duration) timedWrite {
 	id := vclock.TimedRequestID(time.Now().Add(clockError), vclock.RequestID{15: 1})
 	headers := []string{"Content-Type", "application/json", "X-Cartwheel-Request-Id", fmt.Sprintf("%x", id)}
-	if _, context := c.read(c.other, write.path); withContext && write.method != "POST" {
+	if withContext && write.method != "POST" {
+		_, context := c.read(c.other, write.path)
 		headers = append(headers, "X-Cartwheel-Context", context)
 	}
 	return timedWrite{write, headers}
@@ -146,5 +153,39 @@ func TestTimedRetryDoesNotBringBackAReapedKey(t *testing.T) {
 
 		w.send(409, c.forwarder, 0)
 		c.wantValues(c.other, counterKey, "")
+	})
+}
+
+func TestRetryIsNotBlamedForTheConditionThatItsFirstAttemptHasBroken(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "If-None-Match", func(_ *testing.T, c *stagedCluster) {
+		sentAt := time.Now()
+		create := func(status, attempt int) {
+			c.other.Want(status, "PUT", plainKey, "1", append(timedAttempt(sentAt, attempt), "If-None-Match", "*")...)
+		}
+
+		create(204, 1)
+		c.overwrite(c.owners[0], plainKey, "", 20, 1)
+		create(204, 2)
+
+		c.restartAllOwners()
+		create(409, 3)
+		c.wantValues(c.other, plainKey, "3")
+	})
+}
+
+func TestTimedRetryWithOneReplicaIsNotAppliedAgain(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "an increment", func(_ *testing.T, c *stagedCluster) {
+		w := c.newTimedWrite(call{"POST", counterKey + alone, "1000"}, false, 0)
+		w.send(204, c.other, 1)
+		sendBurst(c.owners[0], call{"POST", counterKey, "1"})
+		c.restartAllOwners()
+		w.send(409, c.forwarder, 2)
+
+		c.CutApart(c.nodes[:1], c.nodes[1:])
+		time.Sleep(10 * time.Second) // The first owner finds the others down.
+		w.send(409, c.owners[0], 3)
+		c.wantAfterRepair(counterKey, "1300")
 	})
 }

@@ -1,11 +1,14 @@
 package clustertest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/vclock"
 )
 
 // The retry of a replaced write stores nothing. Here its precheck reaches four of the six owners, but only one in the west.
@@ -24,14 +27,16 @@ func TestRetryOfReplacedWriteNeedsItsZones(t *testing.T) {
 				m := west[0]
 				m.Put("k?w=all", "old")
 				context := m.Want(200, "GET", key, "").Header.Get("X-Riak-Vclock")
+				id, attempts := fmt.Sprintf("%x", vclock.TimedRequestID(time.Now(), vclock.RequestID{})), 0
 				send := func(status int) {
-					m.WriteIdempotent(status, c.method, key+"&"+c.levels, c.body, "id", "X-Riak-Vclock", context)
+					attempts++
+					m.WriteIdempotent(status, c.method, key+"&"+c.levels, c.body, id, "X-Riak-Vclock", context, "X-Cartwheel-Attempt", fmt.Sprint(attempts))
 				}
 				forEachLink(slices.Concat(east, west[:1]), west[1:], env.Net.Cut)
 				send(503)
 				current, err := m.Request("GET", key, "")
 				nodetest.Must(t, err)
-				m.WriteIdempotent(204, "PUT", key, "newer", "next", "X-Riak-Vclock", current.Header.Get("X-Riak-Vclock"))
+				m.Want(204, "PUT", key, "newer", "Content-Type", "text/plain", "X-Riak-Vclock", current.Header.Get("X-Riak-Vclock"))
 				west[1].Get("k?consistency=quorum&r=local_quorum", "old")
 				send(503)
 

@@ -46,13 +46,13 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 			env.Restart(nodes, i)
 			env.Await("the counts", func() bool { return nodetest.AllConnected(nodes) && nodes[2].Reaper.Survey(t.Context()).Complete })
 		}
-		if s := nodes[2].Reaper.Survey(t.Context()); s.Tombstones != 30 || s.Expiring != 1 || s.Oldest.Sub(start).Abs() > time.Second {
-			t.Errorf("%+v, want 30 tombstones of %v and a key that expires", s.Keys, start)
+		if s := nodes[2].Reaper.Survey(t.Context()); s.Tombstones != 30 || s.Expiring != 2 || s.Oldest.Sub(start).Abs() > time.Second {
+			t.Errorf("%+v, want 30 tombstones of %v and two keys that expire, of which one is a stored id", s.Keys, start)
 		}
 		wantReapBlocked(nodes[0], "younger than 1m")
-		env.AwaitReaped(nodes, append(keys[1:], "session")...)
+		env.AwaitReaped(nodes, append(keys[1:], "session", "order")...)
 		for _, m := range nodes {
-			nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/metrics", ""), "cartwheel_tombstones 1\n")
+			nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/metrics", ""), "cartwheel_tombstones 0\n")
 		}
 		nodes[2].Get("k0", "v")
 		nodes[2].Put("k1", "anew")

@@ -139,7 +139,7 @@ func startBehindProxies(t *testing.T, size int) (nodes []*e2e.Node, routes map[s
 }
 
 // TestCurlRetriesKeepLaterWrites sends sequential writers through freezes and kills, directly and through both proxies. It
-// counts the cases that docs/reference/request-ids.md lists as exceptions separately.
+// counts the cases that docs/develop/retries.md lists as exceptions separately.
 func TestCurlRetriesKeepLaterWrites(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "curl", "nginx", "haproxy")

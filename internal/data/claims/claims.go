@@ -1,0 +1,76 @@
+// Package claims gives a time to the request ids that have none, such as an Idempotency-Key.
+//
+// Before an attempt with such an id may write, it stores a claim on a majority of replicas, and reads the claims of earlier
+// attempts. The earliest claim says how far back another attempt can lie, so the rules for timed ids apply from then on.
+// See docs/decisions/0065.
+//
+// The claims of one write are the siblings of an ordinary expiring key, in a bucket type that clients cannot name.
+// Replication, repair, membership changes and reaping therefore need no rules for them.
+package claims
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// Period is how long a claim is kept.
+const Period = 24 * time.Hour
+
+// The slash makes this an invalid name for a client's bucket type. Both names are part of the stored format.
+const (
+	bucketType = "/ids"
+	bucketName = "v1"
+)
+
+var namePrefix = ring.Key{Type: bucketType, Bucket: bucketName}.Name()
+
+// IsClaim reports whether the encoded name of a key belongs to this package.
+func IsClaim(name string) bool { return strings.HasPrefix(name, namePrefix) }
+
+// Write identifies all attempts of one write.
+type Write [16]byte
+
+func (w Write) key() ring.Key {
+	return ring.Key{Type: bucketType, Bucket: bucketName, Key: string(w[:])}
+}
+
+// appliedMark is the value that replaces the claims of an acknowledged write. A claim has an empty value.
+const appliedMark = "applied"
+
+// History is what the claims say about the other attempts of a write.
+type History struct {
+	// Since is a time, in Unix milliseconds, before which no other attempt was stored. It is 0 if no other attempt is known.
+	Since int64
+	// WasApplied says that another attempt has been acknowledged.
+	WasApplied bool
+}
+
+// longAgo is the Since of an applied write, whose mark has replaced the times of its claims.
+const longAgo = 1
+
+// historyOf evaluates the siblings of o for the attempt whose own claim has the given request id.
+func historyOf(o vclock.Object, own vclock.RequestID, now time.Time) (h History) {
+	for _, s := range otherClaims(o, own, now) {
+		if string(s.Value) == appliedMark {
+			return History{Since: longAgo, WasApplied: true}
+		}
+
+		// The node that has stored that attempt may have a slower clock than the node that has stored its claim.
+		claimedAt := s.Time.Wall().Add(-vclock.ClientClockMargin).UnixMilli()
+		if h.Since == 0 || claimedAt < h.Since {
+			h.Since = claimedAt
+		}
+	}
+	return h
+}
+
+// otherClaims returns the live siblings of o, except for the attempt's own claim.
+func otherClaims(o vclock.Object, own vclock.RequestID, now time.Time) []vclock.Sibling {
+	return slices.DeleteFunc(slices.Clone(o.Siblings), func(s vclock.Sibling) bool {
+		return s.RequestID == own || s.Deleted || s.Expiry <= now.UnixMilli()
+	})
+}
