@@ -27,7 +27,6 @@ const (
 // These are the documented causes for which a write that was sent once can take effect twice.
 const (
 	causeMinority  = "excused: first attempt replaced and forgotten on a minority"
-	causeRestart   = "excused: restarted owner forgot the first attempt"
 	causeOverwrite = "excused: duplicate won as the last write"
 )
 
@@ -252,11 +251,8 @@ func (events keyEvents) explainDuplicate(id vclock.RequestID, isLastWriteWins bo
 	}
 
 	first := copies[0]
-	hasRestarted := func(read replicaEvent) bool { return events.knowledgeAt(read) == heldBeforeRestart }
 	for _, repeat := range copies[1:] {
 		switch {
-		case slices.ContainsFunc(events.readsBefore(repeat), hasRestarted):
-			return causeRestart
 		case events.wasForgottenWithout(first, repeat) && !events.mustDropLateCopy(first, repeat):
 			return causeMinority
 		case isLastWriteWins && (events.hasOverwritten(first, repeat) || events.hasOverwritten(repeat, first)):

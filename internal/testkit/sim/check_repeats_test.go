@@ -127,7 +127,7 @@ func TestCheckRepeats(t *testing.T) {
 		{name: "64 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 64)},
 		{name: "64 retries after the copies met", steps: firstSteps + repeatSteps + "replicate n1 n2;" + strings.Repeat("retry n2;", 64)},
 		{name: "a repeat without its marker", steps: firstSteps + "forward n2; read n2 n2 n3; store n2;" + strings.Repeat("write n2;", 70)},
-		{name: "a restart", steps: spread + forgetSteps + "restart n3;" + repeatSteps, cause: causeRestart},
+		{name: "a restart", steps: spread + forgetSteps + "restart n3;" + repeatSteps, cause: causeMinority},
 		{name: "another owner's restart", steps: spread + forgetSteps + "restart n2;" + repeatSteps, violation: known},
 		{name: "a restart with the write on disk", steps: spread + "restart n3;" + repeatSteps, violation: known},
 		{name: "a restart after the repeat", steps: spread + forgetSteps + repeatSteps + "restart n3", violation: known},

@@ -87,7 +87,7 @@ func (s *retryClient) run(until time.Time) {
 		case roll < 7 || len(s.ackedWrites) == 0:
 			s.writeKey(key)
 		default:
-			s.resend(s.ackedWrites[len(s.ackedWrites)-1-s.rng.IntN(min(len(s.ackedWrites), 8))])
+			s.resend(s.ackedWrites[s.rng.IntN(len(s.ackedWrites))])
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (s *retryClient) resend(w *idempotentWrite) {
 
 // sendPut sends the write to a random node with random quorums, and records the attempt unless the
 // write was already acknowledged. ok reports whether this attempt was acknowledged. Any status
-// other than 204 or 503 fails the test.
+// other than 204, 409 or 503 fails the test.
 func (s *retryClient) sendPut(w *idempotentWrite) (receipt quorum.Receipt, ok bool) {
 	via := s.rng.IntN(len(s.c.machines))
 	m := s.c.machines[via]
@@ -156,7 +156,7 @@ func (s *retryClient) sendPut(w *idempotentWrite) (receipt quorum.Receipt, ok bo
 	}
 	receipt, status, err := s.c.putHTTP(via, w.key.Bucket, w.key.Key, "timeout=3000"+quorums, w.idempotencyKey, header)
 	switch {
-	case status == 0, status == http.StatusServiceUnavailable:
+	case status == 0, status == http.StatusServiceUnavailable, status == http.StatusConflict:
 		return receipt, false
 	case status != http.StatusNoContent:
 		s.c.t.Errorf("%s at %s: unexpected status %d", w.description, m.name, status)
@@ -182,10 +182,10 @@ func parseReceipt(text string) (r quorum.Receipt, err error) {
 const timeFormat = "04:05.000"
 
 // checkResentWrites verifies that resending a replaced write has not resurrected it in final, the
-// state after convergence. It checks only writes that all owners acknowledged at the first attempt
-// and after the last start of any node, because every owner must then remember the idempotency key.
+// state after convergence. It checks the writes that were acknowledged at the first attempt, unless
+// the history has since lost data, which may include the stored idempotency key.
 // It returns the violations and the number of writes that it checked.
-func checkResentWrites(acked []*idempotentWrite, writes []*write, final map[ring.Key]vclock.Object, lastStart time.Time) (violations []string, checked int) {
+func checkResentWrites(acked []*idempotentWrite, writes []*write, final map[ring.Key]vclock.Object, lastLoss time.Time) (violations []string, checked int) {
 	// replaced maps each replaced write to the first acknowledgement of a write that replaced it.
 	replaced := map[vclock.RequestID]time.Time{}
 	for _, w := range writes {
@@ -197,7 +197,7 @@ func checkResentWrites(acked []*idempotentWrite, writes []*write, final map[ring
 	}
 	for _, o := range acked {
 		at, ok := replaced[o.id]
-		if !ok || !o.sentOnce || o.receipt.Primaries < o.receipt.N || !lastStart.Before(o.start) || !o.resentAt.After(at) {
+		if !ok || !o.sentOnce || !lastLoss.Before(o.start) || !o.resentAt.After(at) {
 			continue
 		}
 		if checked++; requestIDs(final[o.key])[o.id] {

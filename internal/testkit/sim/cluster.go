@@ -77,9 +77,8 @@ type Cluster struct {
 	dots      *dotLog
 	overload  *overload // nil outside overload histories
 
-	mu             sync.Mutex  // guards the following fields
-	stoppedStats   RepairStats // summed over the nodes that were stopped
-	lastStartedAt  time.Time
+	mu             sync.Mutex      // guards the following fields
+	stoppedStats   RepairStats     // summed over the nodes that were stopped
 	retired        map[string]bool // UUIDs of nodes that will never run again
 	toForceRemove  []string        // UUIDs of dead nodes that an operator must force-remove
 	minRingVersion uint64          // lower versions exist only in old snapshots of data directories
@@ -192,16 +191,6 @@ func (c *Cluster) startNode(i int) {
 		c.handleExit(m, n, err)
 		done <- err
 	}()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.lastStartedAt = time.Now()
-}
-
-// lastStart returns the time at which any node was last started.
-func (c *Cluster) lastStart() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.lastStartedAt
 }
 
 // runningNode returns the node of machine i, or nil if the node is down. It also returns the

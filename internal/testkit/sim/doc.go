@@ -109,6 +109,11 @@
 // can leave too few owners, so a fallback node, a warning, a ring change or a data loss then exempts a
 // trial. A third of these histories keep their distances during those faults, for all clients.
 //
+// # Replays
+//
+// Separate histories fill a key of each kind until it has forgotten its first writes, and then replay those writes during restarts
+// and network partitions (replays.go). The ids are timed, random or idempotency keys. No replay may change a key.
+//
 // # Busy keys
 //
 // With the [Mixed] workload, every seventh history ends with outages in a new cluster of five nodes (busy_outages.go). Each outage

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,6 +98,16 @@ type loss struct {
 	// accepts may be lost until the cluster converges.
 	ongoing  bool
 	unsynced bool // only unsynced writes were lost, which durability=os acknowledges
+}
+
+// lastLoss returns the end of the latest data loss, or the zero time.
+func (h *History) lastLoss() (last time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, l := range h.losses {
+		last = slices.MaxFunc([]time.Time{last, l.at, l.until}, time.Time.Compare)
+	}
+	return last
 }
 
 type dotKey struct {

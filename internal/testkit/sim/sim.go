@@ -353,7 +353,7 @@ func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	r.out.Replaced = r.replaceClient.checked
 	r.h.recordConvergence()
 	violations, compared := r.h.Check(final)
-	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, c.lastStart())
+	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, r.h.lastLoss())
 	violations = slices.Concat(violations, resendViolations, r.indexClient.checkHistory(r.h))
 	for _, b := range violations {
 		c.t.Error(b)
