@@ -32,8 +32,9 @@ request() {
 	local method=$1 path=$2 id attempt url status
 	shift 2
 
-	# All attempts have the same id, so the cluster counts them as one write.
-	id=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+	# All attempts have the same id, so the cluster counts them as one write. This is a timed id,
+	# which consists of the time in milliseconds, a fixed tag and a random part.
+	id=$(printf '%012x8ca79e%s' "$(date +%s)000" "$(od -An -N7 -tx1 /dev/urandom | tr -d ' \n')")
 
 	for ((attempt = 1; attempt <= max_attempts; attempt++)); do
 		# The pause grows, and its random part keeps clients from retrying at the same moment.
