@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -105,6 +106,15 @@ func (k *busyKey) write(via int, r call, query string, extra http.Header) bool {
 func (k *busyKey) read(owner int) (context http.Header, showsEffect bool) {
 	resp := k.c.send(owner, http.MethodGet, k.path()+"?r=1", "", nil)
 	context = http.Header{contextHeader: resp.Header.Values(contextHeader)}
+	if k.bucketType == setType && resp.Status == http.StatusOK {
+		// Without this context, a remove would be concurrent with an add that is not yet acknowledged, and the add would win.
+		var set struct{ Context string }
+		if err := json.Unmarshal([]byte(resp.Body), &set); err != nil {
+			k.c.t.Errorf("GET %s: %v", k.path(), err)
+		}
+		context.Set(contextHeader, set.Context)
+	}
+
 	if k.effect == "" {
 		return context, resp.Status == http.StatusNotFound
 	}
