@@ -86,8 +86,24 @@ func TestUnacknowledgedWriteIsNotAppliedAgain(t *testing.T) {
 		c.buryWrite(kind)
 		c.restartAllOwners()
 
-		w.send(409, c.forwarder, 0)
+		for range 105 { // A refused attempt must not withdraw the first claim, and the claims reach their limit.
+			w.send(409, c.forwarder, 0)
+		}
 		c.wantValues(c.owners[2], w.path+"?r=all", kind.want)
+	})
+}
+
+func TestReplayIsNotBlamedForTheConditionThatItsFirstAttemptHasBroken(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "If-None-Match", func(_ *testing.T, c *stagedCluster) {
+		create := func(status int) {
+			c.other.WriteIdempotent(status, "PUT", plainKey, "1", orderKey, "If-None-Match", "*")
+		}
+		create(204)
+		c.buryWrite(sentOnceCases()["put"])
+		c.restartAllOwners()
+		create(204)
+		c.wantValues(c.other, plainKey, "3")
 	})
 }
 
