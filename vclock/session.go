@@ -94,7 +94,7 @@ func decodeSessionEntry(text string, bind uint64) (Clock, error) {
 }
 
 // maxWholeClock is the number of actors up to which a token may hold an object's whole clock. A response
-// has the token beside the context, and both must fit into the 4 KiB of headers that nginx accepts by default.
+// has the token next to the context, and both must fit into the 4 KiB of headers that nginx accepts by default.
 const maxWholeClock = 64
 
 // AdvanceSession returns the dots of a session that had the dots seen, and has now read or written o.

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A node polls all members at every checkInterval while its wall clock is in doubt. Otherwise it
+	// A node polls all members at every checkInterval while its wall clock may be wrong. Otherwise it
 	// compares the time with up to sampleSize members at every sampleInterval.
 	checkInterval  = time.Second
 	sampleInterval = 30 * time.Second

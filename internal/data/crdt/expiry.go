@@ -18,7 +18,7 @@ import (
 //
 // Such a sibling therefore takes the time of the others. An update that clears the time stores Never instead of no time.
 //
-// If the hint arrives after the hour, the set has expired, and nobody has renewed it. Only the element of n4 remains. A later
+// If the hint arrives after the hour, the set has expired, and no client has renewed it. Only the element of n4 remains. A later
 // expiry time does not bring the set back either, because state.since then moves to the update that sets this time.
 
 // Never is the expiry time of a value whose expiry was cleared. It is the last millisecond of the year 9999.
@@ -85,7 +85,7 @@ func overlap(a, b vclock.Clock) bool {
 }
 
 // SettleExpiry returns the record that a replica stores after a merge. If a sibling takes the expiry time of another, the
-// result has their join as one sibling with that time, beside the dormant ones. Lists and reaping see only the times of the siblings.
+// result has their join as one sibling with that time, next to the dormant ones. Lists and reaping see only the times of the siblings.
 func SettleExpiry(record vclock.Record, actors *vclock.Actors, now time.Time) vclock.Record {
 	o := record.Object
 	isMixed := o.Expires() && slices.ContainsFunc(o.Siblings, lacksExpiry)

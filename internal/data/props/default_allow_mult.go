@@ -11,7 +11,7 @@ import (
 )
 
 // All members must use one default for allow_mult, or one member would discard the siblings that another keeps. The
-// members' settings therefore only propose a value, and the cluster records its default beside the flags:
+// members' settings therefore only propose a value, and the cluster records its default next to the flags:
 //
 //   - In round 1, any member records what it sees, and true wins, because it discards nothing.
 //   - Each later round needs the same setting on all members, so a single member changes nothing.

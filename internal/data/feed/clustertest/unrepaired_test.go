@@ -57,6 +57,24 @@ func (c *fillableCluster) keysOwnedBy(owners []*nodetest.Node) []string {
 	return keys
 }
 
+// keysKeptBy returns the keys that m still owns after the leaver has left. To give up a key, m would have to wait for a full owner.
+func (c *fillableCluster) keysKeptBy(m, leaver *nodetest.Node, keys []string) []string {
+	v := m.View()
+	document, err := v.Ring.Document().Begin(ring.Change{Leave: []string{leaver.Self().UUID}})
+	nodetest.Must(c.env.T, err)
+	changing, err := ring.New(document)
+	nodetest.Must(c.env.T, err)
+
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		k := m.StorageKey(key)
+		return !slices.Contains(changing.Also().Owners(k.Partition, v.N(k.Name)), v.SelfIn(changing))
+	})
+	if len(keys) == 0 {
+		c.env.T.Fatal("the member keeps no key")
+	}
+	return keys
+}
+
 func (c *fillableCluster) beginLeave(leavers ...*nodetest.Node) {
 	var change ring.Change
 	for _, m := range leavers {
@@ -149,7 +167,7 @@ func TestFeedSpansConsecutiveChangesThatKeepOneOwner(t *testing.T) {
 
 				c.fill()
 				want := map[string]string{}
-				for _, key := range c.keysOwnedBy(c.nodes[:3]) {
+				for _, key := range c.keysKeptBy(staying, c.nodes[0], c.keysOwnedBy(c.nodes[:3])) {
 					staying.MergeLocally(key, "", nodetest.NewObject(1, 1, false))
 					want[key] = "v"
 				}
