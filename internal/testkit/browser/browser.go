@@ -153,14 +153,19 @@ func Eval[T any](b *Browser, script string) T {
 }
 
 // WaitUntil polls a JavaScript expression until it is true, and fails the test after the timeout.
-// An exception counts as false, because the elements that the script needs may not exist yet. what
-// describes the condition in the failure message.
+// An exception counts as false, because the elements that the script needs may not exist yet. So does a
+// navigation during the check. what describes the condition in the failure message.
 func (b *Browser) WaitUntil(what, script string, timeout time.Duration) {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(timeout); time.Now().Before(end); <-tick.C {
-		if Eval[bool](b, "(() => { try { return !!("+script+") } catch { return false } })()") {
+		isTrue, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool]("(() => { try { return !!("+script+") } catch { return false } })()"))
+		hasNavigated := err != nil && strings.Contains(err.Error(), "Inspected target navigated")
+		if err != nil && !hasNavigated {
+			b.t.Fatalf("waiting for %s: %v", what, err)
+		}
+		if isTrue {
 			return
 		}
 	}
