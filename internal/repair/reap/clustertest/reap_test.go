@@ -118,6 +118,7 @@ func TestReapingWaitsForTheSlowestClock(t *testing.T) {
 		nodes, _ := env.StartWithOneKey(clocks.Attach)
 		nodes[0].Delete("k")
 		nodes[0].PutExpiring(http.StatusNoContent, "k", "v", "+1h")
+		time.Sleep(3 * time.Second) // The connections of the start cause a sample of their own.
 		clocks.Set(24*time.Hour, nodes[:3]...)
 		time.Sleep(nodetest.ReapWait)
 		nodes[3].Get("k", "v")
