@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
@@ -154,7 +155,15 @@ func fillAsChild(t *testing.T, dir string) {
 				return err == nil
 			})
 		}
-		await(t, "the space to come back", func() bool { return s.Stats().FreeBytes > fullDiskBytes*3/4 && s.Fenced() == nil })
+
+		// The compactions that free the space also take some for a while.
+		lastShortage := time.Now()
+		await(t, "the space to come back and stay", func() bool {
+			if s.Stats().FreeBytes <= fullDiskBytes*3/4 || s.Fenced() != nil {
+				lastShortage = time.Now()
+			}
+			return time.Since(lastShortage) > 2*time.Second
+		})
 		names, refusal = writeUntilRefused(s, "second")
 	}
 	for _, name := range names {
