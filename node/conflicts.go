@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -3,7 +3,7 @@ package quorum
 import (
 	"context"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/lag"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // timeIncrement increments the test key with the given timeout, and returns how long that took.

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )

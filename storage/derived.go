@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"

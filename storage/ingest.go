@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"

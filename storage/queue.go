@@ -7,7 +7,7 @@ import (
 
 	"cartwheel/internal/base/sender"
 	"cartwheel/internal/base/valuesize"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

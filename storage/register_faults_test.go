@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"

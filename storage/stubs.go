@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"cartwheel/internal/base/wire"
-	"cartwheel/internal/data/crdt"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/crdt"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )

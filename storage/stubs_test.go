@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"

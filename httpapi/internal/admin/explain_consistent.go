@@ -3,7 +3,7 @@ package admin
 import (
 	"strconv"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 )
 

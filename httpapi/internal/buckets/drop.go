@@ -16,9 +16,9 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 )
 

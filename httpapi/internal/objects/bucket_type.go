@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"cartwheel/internal/base/timeutil"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"

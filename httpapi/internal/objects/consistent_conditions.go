@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"cartwheel/internal/data/keyops"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )

@@ -12,7 +12,7 @@ import (
 
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/props"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/server/auth"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/fakecluster"

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 )
 

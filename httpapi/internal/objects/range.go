@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"cartwheel/internal/base/valuesize"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )

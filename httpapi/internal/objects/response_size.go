@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"cartwheel/internal/base/valuesize"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 )
 

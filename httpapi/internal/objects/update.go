@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )

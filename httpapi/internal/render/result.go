@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"cartwheel/internal/base/jsonsyntax"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/vclock"

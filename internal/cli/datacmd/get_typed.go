@@ -13,8 +13,8 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/cli/output"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cli/exit"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/testkit/clitest"
 	"cartwheel/vclock"
 )

@@ -6,7 +6,7 @@ import (
 	"cmp"
 
 	"cartwheel/internal/base/valuesize"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

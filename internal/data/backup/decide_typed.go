@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

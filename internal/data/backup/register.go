@@ -13,7 +13,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cartwheel/internal/data/backup/archive"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 )
 
 // The entry of a request from a node whose clock is behind leaves the table at once, and looks too old to matter.

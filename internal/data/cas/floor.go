@@ -7,7 +7,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 )
 
 // A floor is a promise for all keys of a store. Raising floors ends every round that is older than the new floor, which

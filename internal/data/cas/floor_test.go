@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage"
 )
 

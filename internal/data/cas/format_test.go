@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/testkit/formattest"
 	"cartwheel/quorum"
 	"cartwheel/ring"

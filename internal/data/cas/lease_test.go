@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 )
 
 // submitLeased submits a put with a lease that starts now and cannot be renewed. It returns an error

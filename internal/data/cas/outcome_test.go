@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )

@@ -9,7 +9,7 @@ import (
 
 	"cartwheel/internal/base/sender"
 	"cartwheel/internal/base/timeutil"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )

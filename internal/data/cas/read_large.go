@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 )
 
 // A read asks only one owner, its source, for a state of any size. The owners that it asks in

@@ -8,7 +8,7 @@ import (
 
 	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 )
 

@@ -3,7 +3,7 @@ package cas
 import (
 	"sync"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

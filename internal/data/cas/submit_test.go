@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

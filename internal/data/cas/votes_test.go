@@ -10,7 +10,7 @@ import (
 
 	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

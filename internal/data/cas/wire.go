@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/base/pinned"
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

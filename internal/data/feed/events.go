@@ -15,7 +15,7 @@ import (
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

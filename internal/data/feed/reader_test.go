@@ -9,7 +9,7 @@ import (
 
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/props"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

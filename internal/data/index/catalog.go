@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"cartwheel/internal/base/wire"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

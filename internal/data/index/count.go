@@ -9,8 +9,8 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

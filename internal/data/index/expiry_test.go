@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

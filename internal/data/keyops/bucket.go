@@ -1,8 +1,8 @@
 package keyops
 
 import (
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 )
 

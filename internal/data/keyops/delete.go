@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

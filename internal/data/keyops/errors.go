@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // Error reports that a rule has rejected an operation, or that a linearizable key is unavailable.

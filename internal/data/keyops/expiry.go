@@ -7,8 +7,8 @@ import (
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"cartwheel/internal/data/crdt"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/crdt"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

@@ -8,7 +8,7 @@ import (
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"cartwheel/internal/base/attempt"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/attempt"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

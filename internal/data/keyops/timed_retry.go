@@ -2,7 +2,7 @@ package keyops
 
 import (
 	"cartwheel/internal/base/attempt"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 )
 

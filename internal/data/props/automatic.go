@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"maps"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // A Flag records a fact that decides how the built-in types may be created (see package propsync). Flags are replicated

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 )
 

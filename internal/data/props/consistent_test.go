@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strconv"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // Unlike ttl, datatype needs no hidden twin, because every older version rejects the property and so

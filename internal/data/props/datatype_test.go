@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // parser validates and decodes the values of one type of property.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // Quorum is the number of replicas that an operation needs. It is either a non-negative count, or

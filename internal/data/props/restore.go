@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // These limits apply to the properties document in a backup. They are far above what a cluster

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 )
 
 // This table defines every known bucket property. The columns are the name, the parser, the default

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/storage"
 	"cartwheel/vclock"

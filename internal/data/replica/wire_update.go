@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/wire"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 )
 

@@ -6,13 +6,14 @@ import "slices"
 //
 // A layer may import itself and the layers below it. From the bottom, the layers are:
 //
-//	base < cluster < core, data, repair, server, monitor < httpapi < node < tools, cli
+//	base < cluster, model < core, data, repair, server, monitor < httpapi < node < tools, cli
 func Rules() []Rule {
 	// Each list holds one layer and all the layers below it.
 	var (
 		base    = []string{"internal/base/..."}
 		cluster = slices.Concat(base, []string{"internal/cluster/...", "ring", "vclock", "paxos"})
-		core    = slices.Concat(cluster, coreDirs)
+		model   = slices.Concat(base, []string{"internal/model/...", "vclock"})
+		core    = slices.Concat(cluster, model, coreDirs)
 		httpapi = slices.Concat(core, []string{"httpapi/..."})
 		node    = slices.Concat(httpapi, []string{"node/...", "internal/nodeparts"})
 		product = slices.Concat(node, []string{"client", "internal/tools/...", "internal/cli/..."})
@@ -35,6 +36,10 @@ func Rules() []Rule {
 			Reason: "base holds general utilities that know nothing about clusters or objects"},
 		{Packages: []string{"internal/cluster/..."}, Imports: cluster, TestImports: testkit,
 			Reason: "membership and the transport work regardless of the data that the cluster stores"},
+		{Packages: []string{"internal/model/..."}, Imports: model, TestImports: testkit,
+			Reason: "data types and registers are pure values, on which the store and the quorums build"},
+		{Packages: []string{"storage/...", "quorum"}, Imports: slices.Concat(cluster, model, []string{"storage/..."}), TestImports: everything,
+			Reason: "the store and the quorums must not depend on the features that use them"},
 		{Packages: coreDirs, Imports: core, TestImports: everything,
 			Reason: "the components of a node must not depend on the HTTP API, on their wiring in node, or on the tools"},
 		{Packages: []string{"httpapi/..."}, Imports: httpapi, TestImports: testkit,
@@ -92,7 +97,7 @@ func Libraries() []Library {
 			"storage/internal/engine hides Badger, so that an upgrade of Badger stays below one boundary"},
 		{"github.com/hashicorp/memberlist", []string{"gossip/..."},
 			"other packages learn about failures through the cluster view"},
-		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/data/crdt"},
+		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/model/crdt"},
 			"this hash defines key placement, the Merkle trees and the stored form of data types, and no other package may depend on its values"},
 		{"github.com/gorilla/mux", []string{"httpapi/...", "internal/server/web/...", "internal/testkit/nodebench"},
 			"routing belongs to the HTTP layer; a benchmark uses the router as a baseline"},

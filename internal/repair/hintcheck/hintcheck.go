@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/hintedhandoff"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/storage"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"sync"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/crdt"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/crdt"
+	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
 

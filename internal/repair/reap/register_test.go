@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

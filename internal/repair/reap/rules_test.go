@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

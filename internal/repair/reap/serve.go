@@ -10,7 +10,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

@@ -3,7 +3,7 @@ package recovery
 import (
 	"testing"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 )
 
 // A restore rejects an ordinary object in a consistent bucket type.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

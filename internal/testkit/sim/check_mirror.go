@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

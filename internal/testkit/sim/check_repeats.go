@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/tools/check/linearizable"
 	"cartwheel/vclock"
 )

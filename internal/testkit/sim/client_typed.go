@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

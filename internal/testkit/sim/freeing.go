@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

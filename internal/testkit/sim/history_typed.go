@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

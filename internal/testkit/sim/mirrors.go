@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/coverage"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

@@ -16,7 +16,7 @@
 package hintactors
 
 import (
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

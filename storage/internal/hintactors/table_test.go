@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"

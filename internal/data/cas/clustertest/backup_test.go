@@ -8,7 +8,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/bulk"
 	"cartwheel/internal/tools/recordfile"

@@ -11,7 +11,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"

@@ -12,8 +12,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/ring"
 )
 

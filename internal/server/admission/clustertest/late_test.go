@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/model/register"
 	"cartwheel/internal/server/admission"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"

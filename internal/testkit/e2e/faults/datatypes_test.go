@@ -9,7 +9,7 @@ import (
 // TestSimulationFindsPlantedDataTypeBugs breaks three rules of package crdt, and expects the simulation
 // to find each bug.
 func TestSimulationFindsPlantedDataTypeBugs(t *testing.T) {
-	const apply = "internal/data/crdt/apply.go"
+	const apply = "internal/model/crdt/apply.go"
 	const stored = "	storeState(sibling, u.typ, encoded, len(s.entries) == 0)\n"
 	findInSimulation(t, nil, []simulatedBug{
 		// The sibling has the request id, and the write leaves request markers, as a plain put does. If

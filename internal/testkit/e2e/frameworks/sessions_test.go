@@ -150,7 +150,7 @@ func TestOversizedSessionFailsTheRequest(t *testing.T) {
 
 // buildForgetfulBinary shortens the five minutes for which a key remembers its requests, and therefore cannot be reaped.
 var buildForgetfulBinary = sync.OnceValues(func() (*e2e.Lab, error) {
-	return lab.BuildWithBug("forgetful", e2e.Edit{File: "internal/data/register/table.go", Old: "5 * time.Minute", New: "time.Second"})
+	return lab.BuildWithBug("forgetful", e2e.Edit{File: "internal/model/register/table.go", Old: "5 * time.Minute", New: "time.Second"})
 })
 
 func startReapingNode(t *testing.T) []*e2e.Node {

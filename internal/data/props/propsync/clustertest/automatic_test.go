@@ -12,9 +12,9 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/paxos"
 )
