@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/longtest"
@@ -68,8 +68,8 @@ func readChunks(in *bufio.Reader, start time.Time) (pieces []timedChunk, err err
 
 // slowLister returns a lister that produces one name after each pause except the last, and then
 // returns err.
-func slowLister(err error, pauses ...time.Duration) func(context.Context, listing.Query, func([]string) error) error {
-	return func(ctx context.Context, _ listing.Query, visit func([]string) error) error {
+func slowLister(err error, pauses ...time.Duration) func(context.Context, scan.Query, func([]string) error) error {
+	return func(ctx context.Context, _ scan.Query, visit func([]string) error) error {
 		for i, pause := range pauses {
 			select {
 			case <-time.After(pause):
@@ -91,10 +91,10 @@ func slowLister(err error, pauses ...time.Duration) func(context.Context, listin
 // and sends keep-alives while it is idle.
 func TestStreamTiming(t *testing.T) {
 	const ms = time.Millisecond
-	incomplete := &listing.IncompleteError{Partitions: []uint16{7}, Total: 16}
+	incomplete := &scan.IncompleteError{Partitions: []uint16{7}, Total: 16}
 	for name, test := range map[string]struct {
 		path string
-		list func(context.Context, listing.Query, func([]string) error) error
+		list func(context.Context, scan.Query, func([]string) error) error
 		want []timedChunk
 	}{
 		"names at once": {"/buckets/b/keys?keys=stream", slowLister(nil, 0, 10*ms, 0), []timedChunk{
@@ -113,7 +113,7 @@ func TestStreamTiming(t *testing.T) {
 		"out of time": {"/buckets/b/keys?keys=stream&timeout=500", slowLister(nil, 10*ms, time.Second), []timedChunk{
 			{10 * ms, `{"keys":["k0"]}`}, {500 * ms, `{"error":"timeout"}`}}},
 		"longer than the timeout of other responses": {"/buckets/b/keys?keys=stream&timeout=3600000",
-			func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+			func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 				time.Sleep(30 * time.Minute)
 				return visit([]string{"k"})
 			}, nil},
@@ -155,7 +155,7 @@ func TestStreamTiming(t *testing.T) {
 func TestStreamEarlyErrorSetsStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
-		c.OnList = slowLister(listing.ErrClosed, 1499*time.Millisecond)
+		c.OnList = slowLister(scan.ErrClosed, 1499*time.Millisecond)
 		conn := serve(t, c.NewAPI(t)).Dial()
 		defer conn.Close()
 		r, body := rawhttp.Exchange(t, conn, bufio.NewReader(conn), "GET /riak/b?keys=stream HTTP/1.1\r\nHost: h\r\n\r\n")
@@ -175,14 +175,14 @@ func TestStreamCleansUpAfterErrorOrPanic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+		c.OnList = func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 			if err := visit([]string{"k"}); !errors.Is(err, out.fail) {
 				t.Errorf("what cannot be sent is listed: %v", err)
 			}
 			return out.fail
 		}
 		c.NewAPI(t).ServeHTTP(out, r)
-		c.OnList = func(context.Context, listing.Query, func([]string) error) error { panic("planted") }
+		c.OnList = func(context.Context, scan.Query, func([]string) error) error { panic("planted") }
 		a, err := httpapi.New(httpapi.Config{Coordinator: c, Properties: c, Node: c, Lister: c})
 		if err != nil {
 			t.Fatal(err)
@@ -196,8 +196,8 @@ func TestStreamCleansUpAfterErrorOrPanic(t *testing.T) {
 }
 
 // endlessLister returns a lister that produces names until it is stopped, and then sets ended.
-func endlessLister(ended *atomic.Bool) func(context.Context, listing.Query, func([]string) error) error {
-	return func(ctx context.Context, _ listing.Query, visit func([]string) error) error {
+func endlessLister(ended *atomic.Bool) func(context.Context, scan.Query, func([]string) error) error {
+	return func(ctx context.Context, _ scan.Query, visit func([]string) error) error {
 		batch := make([]string, 100)
 		for i := range batch {
 			batch[i] = strings.Repeat("k", 100)
@@ -276,13 +276,13 @@ func TestListStopsWhenClientDisconnects(t *testing.T) {
 func TestFailedLongListIsTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
-		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+		c.OnList = func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 			for range 300 {
 				if err := visit([]string{strings.Repeat("k", 1000)}); err != nil {
 					return err
 				}
 			}
-			return &listing.IncompleteError{Partitions: []uint16{7}, Total: 16}
+			return &scan.IncompleteError{Partitions: []uint16{7}, Total: 16}
 		}
 		conn := serve(t, c.NewAPI(t)).Dial()
 		defer conn.Close()
@@ -308,7 +308,7 @@ func TestLargeList(t *testing.T) {
 		longtest.Heavy(t)
 		c := NewCluster(t)
 		const names = 30_000
-		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+		c.OnList = func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 			batch := make([]string, 0, 1000)
 			for i := range names {
 				if batch = append(batch, fmt.Sprintf("a key that is not short %d", i)); len(batch) == cap(batch) {
@@ -375,7 +375,7 @@ func BenchmarkList(b *testing.B) {
 	for i := range batch {
 		batch[i] = fmt.Sprintf("a key of some forty bytes, number %08d", i)
 	}
-	c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+	c.OnList = func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 		for range 100 {
 			if err := visit(batch); err != nil {
 				return err

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/data/feed"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/internal/server/web"
@@ -121,9 +121,9 @@ func TestTextsThatClientsMatch(t *testing.T) {
 	WantResponse(t, Do(a, "PUT", "/types/plain/props", `{"props":{}}`, json...), 204, "")
 	want(Do(a, "GET", "/types/plain/buckets/b/datatypes/k", ""), 403, "wrong_data_type", bodyStart("Bucket datatype 'undefined' is not a supported type.\n"))
 
-	c.OnList = func(context.Context, listing.Query, func([]string) error) error { return context.DeadlineExceeded }
+	c.OnList = func(context.Context, scan.Query, func([]string) error) error { return context.DeadlineExceeded }
 	want(Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "timeout", wholeBody(`{"error":"timeout"}`+"\n"))
-	c.OnList = func(context.Context, listing.Query, func([]string) error) error { return listing.ErrNoRing }
+	c.OnList = func(context.Context, scan.Query, func([]string) error) error { return scan.ErrNoRing }
 	want(Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "not_ready", bodyStart(`{"error":"this node is not ready`))
 	starting := web.NewStartingRouter(web.Config{}, func() string { return "opening the store" })
 	want(Do(starting, "GET", key, ""), 503, "starting", bodyStart("this node is not ready: it is starting"))

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
@@ -37,7 +37,7 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 			return n
 		}
 		for _, m := range nodes {
-			m.SetListPages(listing.NewServer(listing.ServerConfig{View: m.ClusterView, IsUnavailable: m.AntiEntropy.IsRecovering, Store: m.NameStore(), PageRecords: 1}))
+			m.SetListPages(scan.NewServer(scan.ServerConfig{View: m.ClusterView, IsUnavailable: m.AntiEntropy.IsRecovering, Store: m.NameStore(), PageRecords: 1}))
 			for _, to := range nodes {
 				env.Net.SetLink(m.Host(), to.Host(), memnet.Link{Delay: 5 * time.Millisecond})
 			}

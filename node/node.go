@@ -29,10 +29,10 @@ import (
 	"cartwheel/internal/data/claims"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/index"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/monitor/stability"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
@@ -123,7 +123,7 @@ type Node struct {
 	workers       worker.Group
 	propSync      *propsync.Service
 	lists         *listService
-	replicaStates *listing.StateService
+	replicaStates *scan.StateService
 	backups       *backupService
 	feed          *feed.Service
 	indexes       *index.Service
@@ -216,7 +216,7 @@ func (n *Node) Coordinator() *quorum.Coordinator { return n.coordinator }
 func (n *Node) Linearizable() *cas.Service { return n.linearizable }
 
 // Lister returns the service that lists the keys and buckets of the whole cluster.
-func (n *Node) Lister() listing.Lister { return n.lists }
+func (n *Node) Lister() scan.Lister { return n.lists }
 
 // View returns the current view of the cluster, or nil before the node has joined.
 func (n *Node) View() *quorum.View { return n.view.Load() }

@@ -2,7 +2,7 @@ package node
 
 import (
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/nodeparts"
 )
 
@@ -25,11 +25,11 @@ func (n *Node) parts() nodeparts.Parts {
 
 		Samples: (*apiNode)(n).Samples, OnPropsChanged: n.onPropsChanged, CorruptionObserver: n.corruptionObserver,
 
-		ReconfigureLists: func(change func(*listing.Config)) {
+		ReconfigureLists: func(change func(*scan.Config)) {
 			cfg := n.listingConfig()
 			change(&cfg)
 			n.lists.Coordinator.Close()
-			n.lists.Coordinator = listing.New(cfg)
+			n.lists.Coordinator = scan.New(cfg)
 		},
 		ReconfigureBackups: func(change func(*backup.Config)) {
 			cfg := n.backupConfig()

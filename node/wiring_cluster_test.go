@@ -12,7 +12,7 @@ import (
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/feed"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/internal/repair/recovery"
@@ -89,7 +89,7 @@ func TestWiringLetsListsWaitForQueuedWrites(t *testing.T) {
 
 		done := make(chan error, 1)
 		m.Store.Merge(storage.Merge{Key: m.StorageKey("k"), Object: nodetest.NewObject(1, 1, false), Done: func(err error) { done <- err }})
-		nodetest.Must(t, given[listing.ServerConfig](m).Store.AwaitWrites())
+		nodetest.Must(t, given[scan.ServerConfig](m).Store.AwaitWrites())
 		wantSame(t, "the write is missing", m.LocalObject("k").Missing(), false)
 		nodetest.Must(t, <-done)
 	})

@@ -23,7 +23,7 @@ import (
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/index"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/internal/repair/reap"
@@ -81,8 +81,8 @@ func wantReplicaState(t *testing.T, m, peer *nodetest.Node, s replicaState) {
 	wantAll("unavailable", s.isStale || isRecovering, map[string]bool{
 		"reads":          readLocally(m, k, "") != nil,
 		"backups":        given[backup.Config](m).IsUnavailable(p),
-		"list pages":     given[listing.ServerConfig](m).IsUnavailable(p),
-		"replica states": given[*listing.StateService](m).IsUnavailable(p),
+		"list pages":     given[scan.ServerConfig](m).IsUnavailable(p),
+		"replica states": given[*scan.StateService](m).IsUnavailable(p),
 		"indexes":        given[index.Config](m).IsUnavailable(p),
 		"cleanup":        slices.Contains(given[*cleanup.PeerService](m).UnavailablePartitions(), p),
 		"the feed":       changes.IsAnyUnavailable(),
@@ -96,7 +96,7 @@ func wantReplicaState(t *testing.T, m, peer *nodetest.Node, s replicaState) {
 		"reads":      readLocally(m, k, owner) != nil,
 		"the reaper": reaper.CheckStore() != nil,
 		"the feed":   changes.IfCurrent(func() error { return nil }) != nil,
-		"lists":      given[listing.ServerConfig](m).Hints(owner, func(listing.Walker) error { return nil }) != nil,
+		"lists":      given[scan.ServerConfig](m).Hints(owner, func(scan.Walker) error { return nil }) != nil,
 		"backups":    given[backup.Config](m).ScanHints(owner, p, "", func(string, vclock.Object, error) bool { return true }) != nil,
 		"handoff":    awaitMerge(given[hintedhandoff.Config](m).Merge, k, vclock.Object{}) != nil,
 	})
@@ -217,7 +217,7 @@ func TestWiringCountsHandedOffRecords(t *testing.T) {
 		owners, err := given[backup.Config](m).HintOwners(k.Partition)
 		nodetest.Must(t, err)
 		wantSame(t, "the hints for a backup", strings.Join(owners, " "), owner)
-		wantSame(t, "the hints for a list", strings.Join(given[*listing.StateService](m).HintOwners(), " "), owner)
+		wantSame(t, "the hints for a list", strings.Join(given[*scan.StateService](m).HintOwners(), " "), owner)
 
 		dropped := make(chan bool, 2)
 		done := func(ok bool, err error) { dropped <- ok && err == nil }

@@ -11,9 +11,9 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
@@ -46,7 +46,7 @@ func TestWiringGivesEachComponentItsLimit(t *testing.T) {
 			"httpapi.Config.MaxWatchers":        int64(m.Config.MaxWatchers()),
 			"httpserver.Listener.SocketBuffer":  int64(b.SocketBuffer),
 			"index.Config.BufferBytes":          int64(b.List),
-			"listing.Config.BufferBytes":        int64(b.List),
+			"scan.Config.BufferBytes":           int64(b.List),
 			"quorum.Config.MaxFollowUpBytes":    b.Repairs,
 			"quorum.Config.MaxLargeWriteBytes":  b.LargeWrites,
 			"replica.Server.MaxDataTypeBytes":   m.Config.Storage.MaxDataTypeBytes,
@@ -132,10 +132,10 @@ func TestWiringPassesOnChangedProperties(t *testing.T) {
 		isInUse := slices.ContainsFunc(given[dataloss.Config](m).Buckets(), func(p props.Properties) bool { return p.NVal == 2 })
 		wantSame(t, "data loss is assessed for the bucket", isInUse, true)
 
-		value := listing.EncodeVersions(nodetest.NewObject(1, 1, false))
-		laterDelete := listing.EncodeVersions(nodetest.NewObject(3, 2, true))
+		value := scan.EncodeVersions(nodetest.NewObject(1, 1, false))
+		laterDelete := scan.EncodeVersions(nodetest.NewObject(3, 2, true))
 		for bucket, want := range map[string]bool{"b": false, "siblings": true} {
-			isLive, err := given[listing.Config](m).IsLive(ring.DefaultType, bucket, []string{string(value), string(laterDelete)})
+			isLive, err := given[scan.Config](m).IsLive(ring.DefaultType, bucket, []string{string(value), string(laterDelete)})
 			nodetest.Must(t, err)
 			wantSame(t, "a value survives a concurrent delete in bucket "+bucket, isLive, want)
 		}

@@ -20,9 +20,9 @@ import (
 	"cartwheel/internal/data/actors"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
@@ -174,7 +174,7 @@ func TestWiringOfIdentitiesAndVersions(t *testing.T) {
 		for name, nVal := range fieldsOfType[func(string) int](m) {
 			wantSame(t, name, nVal(ring.Key{Bucket: "single", Key: "k"}.Name()), 1)
 		}
-		wantSame(t, "the n_val of a list", given[listing.Config](m).NVal(ring.DefaultType, "single"), 1)
+		wantSame(t, "the n_val of a list", given[scan.Config](m).NVal(ring.DefaultType, "single"), 1)
 		wantSame(t, "rebalancing knows the n_val", slices.Contains(given[membership.ReconfigConfig](m).NVals(), 1), true)
 		for name, current := range fieldsOfType[func() *props.Set](m) {
 			wantSame(t, name, current().Bucket(ring.DefaultType, "single").NVal, 1)

@@ -13,9 +13,9 @@ import (
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
@@ -59,6 +59,6 @@ type Parts struct {
 
 	// ReconfigureLists and ReconfigureBackups replace the coordinator of lists or backups with one
 	// whose configuration has been changed. No list or backup may be running.
-	ReconfigureLists   func(change func(*listing.Config))
+	ReconfigureLists   func(change func(*scan.Config))
 	ReconfigureBackups func(change func(*backup.Config))
 }

@@ -17,7 +17,7 @@ import (
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/keyops"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -77,7 +77,7 @@ type drop struct {
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
 	lacksOwners          atomic.Bool  // a list has read fewer owners than the quorums in options need
-	mayMissWrites        atomic.Bool  // see listing.Query
+	mayMissWrites        atomic.Bool  // see scan.Query
 	keptFutureKeys       atomic.Bool  // a key was kept whose timestamp lies in the future
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 	freeErr              error        // why expired values may remain; set before the drop ends
@@ -302,8 +302,8 @@ func (d *drop) freeExpired(ctx context.Context) {
 }
 
 // listQuery returns the query that lists the keys that are being dropped.
-func (d *drop) listQuery() listing.Query {
-	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d, MayMissWrites: &d.mayMissWrites}
+func (d *drop) listQuery() scan.Query {
+	return scan.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d, MayMissWrites: &d.mayMissWrites}
 }
 
 // OnMissingOwners records that a partition has too few owners for the bucket's deletes. The list may then lack a key, or

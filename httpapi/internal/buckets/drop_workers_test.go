@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -21,11 +21,11 @@ func (p fixedProperties) Set() *props.Set { return p.set }
 
 // interruptedLister lists one key, and then returns err.
 type interruptedLister struct {
-	listing.Lister
+	scan.Lister
 	err error
 }
 
-func (l interruptedLister) List(_ context.Context, _ listing.Query, visit func([]string) error) error {
+func (l interruptedLister) List(_ context.Context, _ scan.Query, visit func([]string) error) error {
 	return errors.Join(l.err, visit([]string{"k"}))
 }
 

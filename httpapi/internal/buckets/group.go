@@ -4,7 +4,7 @@
 //
 // # Lists
 //
-// Names are sent as the [listing.Lister] produces them, so a long list needs no more memory than a
+// Names are sent as the [scan.Lister] produces them, so a long list needs no more memory than a
 // short one. Only a few long lists run at once, but many short ones may run in addition, with
 // smaller buffers (list_admission.go).
 //
@@ -28,8 +28,8 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -45,7 +45,7 @@ type Properties interface {
 type Config struct {
 	Properties Properties
 	// Lister lists keys and buckets. If it is nil, lists and drops fail with 503.
-	Lister   listing.Lister
+	Lister   scan.Lister
 	ScanZone ScanZone
 	// Background deletes the keys of dropped buckets. If it is nil, drops fail with 503.
 	Background *Background

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -23,7 +23,7 @@ func newScanningAPI(t *testing.T, scanTime time.Duration, names []string) *API {
 	c := NewCluster(t)
 	c.StoreKeys("a", "b")
 	end := time.Now().Add(scanTime)
-	c.OnList = func(_ context.Context, q listing.Query, visit func([]string) error) error {
+	c.OnList = func(_ context.Context, q scan.Query, visit func([]string) error) error {
 		if q.Bucket == "scanned" {
 			time.Sleep(scanTime)
 			return nil

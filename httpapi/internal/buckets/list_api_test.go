@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
@@ -70,7 +70,7 @@ func TestListResponses(t *testing.T) {
 // Invalid list requests are rejected without calling the lister.
 func TestInvalidListRequests(t *testing.T) {
 	c := NewCluster(t)
-	c.OnList = func(context.Context, listing.Query, func([]string) error) error {
+	c.OnList = func(context.Context, scan.Query, func([]string) error) error {
 		t.Error("listed")
 		return nil
 	}
@@ -121,9 +121,9 @@ func TestInvalidListRequests(t *testing.T) {
 func TestListQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
-		var got listing.Query
+		var got scan.Query
 		var left time.Duration
-		c.OnList = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
+		c.OnList = func(ctx context.Context, q scan.Query, _ func([]string) error) error {
 			q.MayMissWrites = nil // This field is a result, and no parameter.
 			deadline, _ := ctx.Deadline()
 			got, left = q, time.Until(deadline).Round(time.Second)
@@ -133,16 +133,16 @@ func TestListQuery(t *testing.T) {
 		WantResponse(t, Do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
 		for _, test := range []struct {
 			path    string
-			query   listing.Query
+			query   scan.Query
 			timeout time.Duration
 		}{
-			{"/buckets/b/keys?keys=true", listing.Query{Type: "default", Bucket: "b", N: 3}, 8 * time.Minute},
-			{"/buckets/one/keys?keys=stream", listing.Query{Type: "default", Bucket: "one", N: 1}, 8 * time.Minute},
-			{"/buckets?buckets=true", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
-			{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", listing.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00", N: 3}, 90 * time.Second},
-			{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", listing.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true, N: 3}, time.Hour},
-			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", listing.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
-			{"/riak?buckets=true&sort=default", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
+			{"/buckets/b/keys?keys=true", scan.Query{Type: "default", Bucket: "b", N: 3}, 8 * time.Minute},
+			{"/buckets/one/keys?keys=stream", scan.Query{Type: "default", Bucket: "one", N: 1}, 8 * time.Minute},
+			{"/buckets?buckets=true", scan.Query{Type: "default", N: 1}, 5 * time.Minute},
+			{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", scan.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00", N: 3}, 90 * time.Second},
+			{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", scan.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true, N: 3}, time.Hour},
+			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", scan.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
+			{"/riak?buckets=true&sort=default", scan.Query{Type: "default", N: 1}, 5 * time.Minute},
 		} {
 			WantResponse(t, Do(a, "GET", test.path, ""), 200, "-")
 			if got != test.query || left != test.timeout {
@@ -163,15 +163,15 @@ func TestListFailures(t *testing.T) {
 			text   string
 			retry  bool
 		}{
-			{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
+			{&scan.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
 				"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
 			{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
 			{context.Canceled, 499, "the client closed the connection", false},
-			{listing.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},
-			{listing.ErrClosed, 503, "the node is shutting down", true},
+			{scan.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},
+			{scan.ErrClosed, 503, "the node is shutting down", true},
 			{errors.New("odd"), 503, "odd", true},
 		} {
-			c.OnList = func(context.Context, listing.Query, func([]string) error) error { return test.err }
+			c.OnList = func(context.Context, scan.Query, func([]string) error) error { return test.err }
 			for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=count", "/riak/b?keys=stream"} {
 				r := Do(a, "GET", path, "")
 				var body struct{ Error string }
@@ -282,7 +282,7 @@ func TestConcurrentListLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
 		started, release := make(chan struct{}), make(chan struct{})
-		c.OnList = func(_ context.Context, q listing.Query, visit func([]string) error) error {
+		c.OnList = func(_ context.Context, q scan.Query, visit func([]string) error) error {
 			if q.Limit > 0 { // The node checks whether the list is short.
 				return visit(make([]string, q.Limit))
 			}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
 )
@@ -18,7 +18,7 @@ import (
 // A list of buckets succeeds even if the owners of a bucket with a smaller n_val than its type are
 // down. Such a bucket is then listed although it may be empty. Omitting it could make the list
 // incomplete, and failing would make every list depend on every member.
-func (g *Group) listNames(ctx context.Context, q listing.Query, visit func([]string) error) error {
+func (g *Group) listNames(ctx context.Context, q scan.Query, visit func([]string) error) error {
 	if q.Bucket != "" {
 		q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 		return g.cfg.Lister.List(ctx, q, visit)
@@ -50,20 +50,20 @@ func (g *Group) listNames(ctx context.Context, q listing.Query, visit func([]str
 		}
 		slices.SortFunc(m.assumed, m.compare)
 		err = m.listMerged(ctx, g.cfg.Lister)
-		if _, incomplete := errors.AsType[*listing.IncompleteError](err); !incomplete || m.visited {
+		if _, incomplete := errors.AsType[*scan.IncompleteError](err); !incomplete || m.visited {
 			return err
 		}
 	}
 }
 
 // countKeys returns the number of keys that q selects in one bucket.
-func (g *Group) countKeys(ctx context.Context, q listing.Query) (int64, error) {
+func (g *Group) countKeys(ctx context.Context, q scan.Query) (int64, error) {
 	q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 	return g.cfg.Lister.Count(ctx, q)
 }
 
 // visibleCount returns the number of names that visibleNames would list.
-func (g *Group) visibleCount(c *web.Context, ctx context.Context, q listing.Query) (n int64, err error) {
+func (g *Group) visibleCount(c *web.Context, ctx context.Context, q scan.Query) (n int64, err error) {
 	if q.Bucket != "" {
 		return g.countKeys(ctx, q)
 	}
@@ -74,7 +74,7 @@ func (g *Group) visibleCount(c *web.Context, ctx context.Context, q listing.Quer
 // bucketMerger merges the lister's buckets with assumed buckets, whose n_val is too small for the
 // lister to find them reliably.
 type bucketMerger struct {
-	q       listing.Query
+	q       scan.Query
 	visit   func([]string) error
 	assumed []string // the assumed buckets that are still to be visited, in list order
 	visited bool
@@ -83,7 +83,7 @@ type bucketMerger struct {
 // listMerged runs the lister, and visits its names merged with m.assumed, in order and without
 // duplicates. m.assumed holds the buckets that are assumed to exist, because their n_val is too
 // small for the lister to find them reliably.
-func (m *bucketMerger) listMerged(ctx context.Context, l listing.Lister) error {
+func (m *bucketMerger) listMerged(ctx context.Context, l scan.Lister) error {
 	if len(m.assumed) == 0 {
 		return l.List(ctx, m.q, m.visitBatch)
 	}
@@ -139,7 +139,7 @@ func (m *bucketMerger) visitBatch(names []string) error {
 // visibleNames is like listNames, but omits the buckets that the caller may not read. Limits,
 // counts and continuations apply to the filtered names, so they reveal nothing about hidden
 // buckets.
-func (g *Group) visibleNames(c *web.Context, ctx context.Context, q listing.Query, visit func([]string) error) error {
+func (g *Group) visibleNames(c *web.Context, ctx context.Context, q scan.Query, visit func([]string) error) error {
 	t := c.RestrictedToken()
 	if t == nil || q.Bucket != "" {
 		return g.listNames(ctx, q, visit)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	. "cartwheel/internal/testkit/apitest"
 )
 
@@ -32,10 +32,10 @@ func TestListBucketsWhileMembersAreDown(t *testing.T) {
 	WantResponse(t, Do(a, "PUT", "/types/t/buckets/typed/keys/k", "1", "Content-Type", "text/plain"), 204, "")
 	atLeast := 0 // the smallest n_val for which enough members are up
 	var asked []int
-	c.OnList = func(ctx context.Context, q listing.Query, visit func([]string) error) error {
+	c.OnList = func(ctx context.Context, q scan.Query, visit func([]string) error) error {
 		asked = append(asked, q.N)
 		if q.N < atLeast {
-			return &listing.IncompleteError{Partitions: []uint16{1}, Total: 16}
+			return &scan.IncompleteError{Partitions: []uint16{1}, Total: 16}
 		}
 		names := c.Names(q)
 		if q.Limit > 0 {

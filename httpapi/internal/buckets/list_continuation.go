@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 )
 
 // A continuation is an opaque token that tells where the next page of a list starts. It encodes a
@@ -22,13 +22,13 @@ var continuationCoding = base64.RawURLEncoding.Strict()
 
 // encodeContinuation returns the continuation for a page of the list q that ends with the name
 // last.
-func encodeContinuation(q listing.Query, last string) string {
+func encodeContinuation(q scan.Query, last string) string {
 	return EncodeContinuation(last, q.Type, q.Bucket, q.Prefix)
 }
 
 // decodeContinuation returns the last name of the previous page. ok is false if text is not a valid
 // continuation of the list q. The start and the limit do not matter, so a client may change the page size.
-func decodeContinuation(q listing.Query, text string) (last string, ok bool) {
+func decodeContinuation(q scan.Query, text string) (last string, ok bool) {
 	return DecodeContinuation(text, q.Type, q.Bucket, q.Prefix)
 }
 

@@ -10,18 +10,18 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 )
 
 // A continuation is valid only for its own list, and any corruption is detected.
 func TestContinuation(t *testing.T) {
-	q := listing.Query{Type: "t", Bucket: "b", Prefix: "k"}
+	q := scan.Query{Type: "t", Bucket: "b", Prefix: "k"}
 	text := encodeContinuation(q, "k\x00names")
 	if last, ok := decodeContinuation(q, text); !ok || last != "k\x00names" {
 		t.Fatalf("got %q %v", last, ok)
 	}
-	for _, other := range []listing.Query{{Type: "t2", Bucket: "b", Prefix: "k"}, {Type: "t", Bucket: "b"}, {Type: "t", Bucket: "bk"},
+	for _, other := range []scan.Query{{Type: "t2", Bucket: "b", Prefix: "k"}, {Type: "t", Bucket: "b"}, {Type: "t", Bucket: "bk"},
 		{Type: "tb", Prefix: "k"}, {Type: "t", Prefix: "bk"}} {
 		if _, ok := decodeContinuation(other, text); ok {
 			t.Errorf("taken for %+v", other)
@@ -42,10 +42,10 @@ func TestContinuation(t *testing.T) {
 }
 
 func FuzzContinuation(f *testing.F) {
-	f.Add("b", "k", "name", encodeContinuation(listing.Query{Bucket: "b", Prefix: "k"}, "name"))
+	f.Add("b", "k", "name", encodeContinuation(scan.Query{Bucket: "b", Prefix: "k"}, "name"))
 	f.Add("", "", "\x00", "AQ")
 	f.Fuzz(func(t *testing.T, bucket, prefix, last, text string) {
-		q := listing.Query{Type: "default", Bucket: bucket, Prefix: prefix}
+		q := scan.Query{Type: "default", Bucket: bucket, Prefix: prefix}
 		if got, ok := decodeContinuation(q, text); ok && encodeContinuation(q, got) != text {
 			t.Fatalf("%q is another form of %q", text, got)
 		}

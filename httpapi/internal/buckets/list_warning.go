@@ -10,7 +10,7 @@ import (
 // ListWarning tells a client once that a list may miss writes. The warning goes into the header, or
 // into the body if a member fails after the response has started. Its methods must not run concurrently.
 type ListWarning struct {
-	IsDue  atomic.Bool // the target of listing.Query.MayMissWrites
+	IsDue  atomic.Bool // the target of scan.Query.MayMissWrites
 	isSent bool
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/coverage"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	. "cartwheel/internal/testkit/apitest"
 )
 
@@ -18,7 +18,7 @@ import (
 func newWarningAPI(t *testing.T, warnAfter int) *API {
 	c := NewCluster(t)
 	batches := [][]string{slices.Repeat([]string{strings.Repeat("k", 4000)}, 100), {"last"}}
-	c.OnList = func(_ context.Context, q listing.Query, visit func([]string) error) error {
+	c.OnList = func(_ context.Context, q scan.Query, visit func([]string) error) error {
 		for i, batch := range batches {
 			q.MayMissWrites.Store(i >= warnAfter)
 			time.Sleep(2 * time.Second)

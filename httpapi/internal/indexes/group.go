@@ -27,8 +27,8 @@ import (
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/index"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 )
 
@@ -44,7 +44,7 @@ type Config struct {
 	// Service may be nil, in which case only $key and $bucket can be queried.
 	Service Service
 	// Lister may be nil, in which case queries of $key and $bucket fail with 503.
-	Lister     listing.Lister
+	Lister     scan.Lister
 	ScanZone   buckets.ScanZone
 	Properties interface{ Set() *props.Set }
 	Objects    *objects.Group // checks bucket types, and reads and shows the values of hits

@@ -6,7 +6,7 @@ import (
 
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/render"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 )
 
 const (
@@ -22,9 +22,9 @@ var errEndOfRange = errors.New("the list has left the range")
 // queryKeys runs a query of $key or $bucket as a series of sorted lists.
 func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory *pageMemory) error {
 	if g.cfg.Lister == nil {
-		return listing.ErrNoRing
+		return scan.ErrNoRing
 	}
-	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys, SmallPages: true, Zone: q.Zone}
+	list := scan.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys, SmallPages: true, Zone: q.Zone}
 	list.MayMissWrites = &out.warning.IsDue
 	if q.Gaps != nil {
 		list.Gaps = &q.Gaps

@@ -9,7 +9,7 @@
 // # Guarantees
 //
 //   - A page contains each object in its range that a write quorum acknowledged before the request,
-//     or a later version of that object. Like package listing, it merges the owners and the hints of
+//     or a later version of that object. Like package scan, it merges the owners and the hints of
 //     all members that respond. If they do not cover the partition (see package coverage), the request
 //     fails. With [Query.Partial], it returns a page that reports the gap instead.
 //     If the other members are enough for a write quorum, the page says that it may miss writes.

@@ -16,8 +16,8 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -56,7 +56,7 @@ func must(t *testing.T, err error) {
 // testCluster is three services with real stores, in a synctest bubble. A test writes to each store itself, so it decides
 // which replicas have a write. All watchers use the first node.
 type testCluster struct {
-	listing.Lister // The feed calls only List.
+	scan.Lister // The feed calls only List.
 
 	t     *testing.T
 	table *props.Table
@@ -214,7 +214,7 @@ func (c *testCluster) get(_ context.Context, req quorum.GetRequest) (result quor
 }
 
 // List lists those of the keys "a" to "z" that the first node has.
-func (c *testCluster) List(_ context.Context, q listing.Query, visit func([]string) error) error {
+func (c *testCluster) List(_ context.Context, q scan.Query, visit func([]string) error) error {
 	for _, key := range strings.Split("abcdefghijklmnopqrstuvwxyz", "") {
 		o, err := c.nodes[0].store.Get(c.storageKey(q.Bucket, key))
 		if err == nil && !o.Missing() && key >= q.Start && strings.HasPrefix(key, q.Prefix) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 )
 
 // maxUpdateBytes limits the events of one Update, which a stalled client keeps in memory. An update has at least one event.
@@ -173,7 +173,7 @@ func (w *Watcher) HasNoKeys(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()
 	scope, hasKeys := w.topic.scope, false
-	q := listing.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1, N: w.s.cfg.Props().Bucket(scope.Type, scope.Bucket).NVal}
+	q := scan.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1, N: w.s.cfg.Props().Bucket(scope.Type, scope.Bucket).NVal}
 	q.Zone = w.Zone()
 	err := w.s.cfg.Lister.List(ctx, q, func([]string) error { hasKeys = true; return nil })
 	return err == nil && !hasKeys

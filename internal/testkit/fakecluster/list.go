@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 // List lists the cluster's names in small batches. Unless the query is sorted, their order is
 // random.
-func (c *Cluster) List(ctx context.Context, q listing.Query, visit func([]string) error) error {
+func (c *Cluster) List(ctx context.Context, q scan.Query, visit func([]string) error) error {
 	if c.OnList != nil {
 		return c.OnList(ctx, q, visit)
 	}
@@ -31,7 +31,7 @@ func (c *Cluster) List(ctx context.Context, q listing.Query, visit func([]string
 	return ctx.Err()
 }
 
-func (c *Cluster) Count(ctx context.Context, q listing.Query) (int64, error) {
+func (c *Cluster) Count(ctx context.Context, q scan.Query) (int64, error) {
 	if c.OnList != nil {
 		return 0, c.OnList(ctx, q, nil)
 	}
@@ -39,7 +39,7 @@ func (c *Cluster) Count(ctx context.Context, q listing.Query) (int64, error) {
 }
 
 // Names returns the keys or buckets that match the query, without its limit.
-func (c *Cluster) Names(q listing.Query) []string {
+func (c *Cluster) Names(q scan.Query) []string {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	found := map[string]bool{}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/nodeparts"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -30,13 +30,13 @@ func BenchmarkList(b *testing.B) {
 	fillStores(b, nodes, "list", keys)
 	for _, c := range []struct {
 		name string
-		q    listing.Query
+		q    scan.Query
 		want int64
 	}{
-		{"keys", listing.Query{Bucket: "list"}, int64(keys)},
-		{"sorted", listing.Query{Bucket: "list", Sorted: true}, int64(keys)},
-		{"limit100", listing.Query{Bucket: "list", Limit: 100}, 100},
-		{"buckets", listing.Query{}, 1},
+		{"keys", scan.Query{Bucket: "list"}, int64(keys)},
+		{"sorted", scan.Query{Bucket: "list", Sorted: true}, int64(keys)},
+		{"limit100", scan.Query{Bucket: "list", Limit: 100}, 100},
+		{"buckets", scan.Query{}, 1},
 	} {
 		b.Run("what="+c.name, func(b *testing.B) {
 			measureList(b, nodes[0], keys, func(first func()) int64 {
@@ -60,7 +60,7 @@ func BenchmarkList(b *testing.B) {
 	}
 	b.Run("what=count", func(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
-			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
+			n, err := nodes[0].Lister().Count(context.Background(), scan.Query{Bucket: "list"})
 			if err != nil {
 				failOrSkip(b, err, isIncomplete(err))
 			}
@@ -75,7 +75,7 @@ func BenchmarkList(b *testing.B) {
 	makeReplicasDiffer(b, nodes)
 	b.Run("what=merged", func(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
-			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
+			n, err := nodes[0].Lister().Count(context.Background(), scan.Query{Bucket: "list"})
 			if err != nil {
 				failOrSkip(b, err, isIncomplete(err))
 			}
@@ -88,7 +88,7 @@ func BenchmarkList(b *testing.B) {
 }
 
 func isIncomplete(err error) bool {
-	_, incomplete := errors.AsType[*listing.IncompleteError](err)
+	_, incomplete := errors.AsType[*scan.IncompleteError](err)
 	return incomplete
 }
 

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 )
 
 // KeyQueries are the unsorted and the sorted query for the keys of bucket b.
-var KeyQueries = []listing.Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}}
+var KeyQueries = []scan.Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}}
 
 // ListNames runs a list on the node, and returns the names in sorted order. If after is not nil, it
 // is called after each batch with the number of batches so far.
-func (m *Node) ListNames(q listing.Query, after func(batches int)) ([]string, error) {
+func (m *Node) ListNames(q scan.Query, after func(batches int)) ([]string, error) {
 	var got []string
 	batches := 0
 	err := m.Lister().List(context.Background(), q, func(names []string) error {
@@ -34,7 +34,7 @@ func (m *Node) ListNames(q listing.Query, after func(batches int)) ([]string, er
 }
 
 // WantList fails the test unless a list returns exactly the names in want, which must be sorted.
-func (m *Node) WantList(q listing.Query, want []string) {
+func (m *Node) WantList(q scan.Query, want []string) {
 	m.Env.T.Helper()
 	got, err := m.ListNames(q, nil)
 	if err != nil || !slices.Equal(got, want) {

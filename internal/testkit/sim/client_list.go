@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/node"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -84,7 +84,7 @@ func (l *listClient) run(until time.Time) {
 		if n == nil {
 			continue
 		}
-		q := listing.Query{Bucket: []string{staticBucket, staticBucket, clientKey(0).Bucket, ""}[l.rng.IntN(4)], Sorted: l.rng.IntN(2) == 0}
+		q := scan.Query{Bucket: []string{staticBucket, staticBucket, clientKey(0).Bucket, ""}[l.rng.IntN(4)], Sorted: l.rng.IntN(2) == 0}
 		if q.Bucket == "" && l.c.plan.newBuckets {
 			// A listing of buckets depends on the smallest n_val, which newBucketClient keeps
 			// changing.
@@ -107,14 +107,14 @@ func (l *listClient) run(until time.Time) {
 
 // recordOutcome counts the outcome of a listing through the given machine, and reports whether it
 // succeeded. It fails the test for an error that the injected faults cannot explain.
-func (l *listClient) recordOutcome(via int, q listing.Query, err error) bool {
-	_, incomplete := errors.AsType[*listing.IncompleteError](err)
+func (l *listClient) recordOutcome(via int, q scan.Query, err error) bool {
+	_, incomplete := errors.AsType[*scan.IncompleteError](err)
 	switch {
 	case err == nil:
 		l.succeeded++
 		return true
 	case incomplete, isZoneUnavailable(err),
-		errors.Is(err, context.DeadlineExceeded), errors.Is(err, listing.ErrNoRing), errors.Is(err, listing.ErrClosed):
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, scan.ErrNoRing), errors.Is(err, scan.ErrClosed):
 		l.failed++
 	default:
 		l.c.t.Errorf("listing %+v at %s: %v", q, l.c.machines[via].name, err)
@@ -125,7 +125,7 @@ func (l *listClient) recordOutcome(via int, q listing.Query, err error) bool {
 // listSorted runs a listing and returns the names in sorted order. It returns an error if q.Sorted
 // is set and the node's order was wrong. For the static bucket, it sometimes checks a count
 // instead, and then returns the expected names.
-func (l *listClient) listSorted(via *node.Node, q listing.Query) (names []string, err error) {
+func (l *listClient) listSorted(via *node.Node, q scan.Query) (names []string, err error) {
 	if q.Zone, err = l.c.chooseScanZone(via, q.Bucket, l.rng); err != nil {
 		return nil, err
 	}
@@ -181,7 +181,7 @@ func (h *History) staticKeysMustExist() bool {
 
 // checkListing checks the sorted result of a successful listing for duplicates, missing static
 // keys, and names that were never written. It returns the violation, or "".
-func (h *History) checkListing(q listing.Query, names []string) string {
+func (h *History) checkListing(q scan.Query, names []string) string {
 	if duplicates := len(names) - len(slices.Compact(slices.Clone(names))); duplicates > 0 {
 		return fmt.Sprintf("the listing has %d duplicates: %q", duplicates, names)
 	}
@@ -226,7 +226,7 @@ func (l *listClient) checkConverged(final map[ring.Key]vclock.Object) {
 	slices.Sort(want)
 	for _, i := range l.c.activeMachines() {
 		n, _ := l.c.runningNode(i)
-		for _, q := range []listing.Query{{Bucket: clientKey(0).Bucket}, {Bucket: staticBucket, Sorted: true}, {}} {
+		for _, q := range []scan.Query{{Bucket: clientKey(0).Bucket}, {Bucket: staticBucket, Sorted: true}, {}} {
 			if q.Bucket == "" && l.c.plan.newBuckets {
 				continue
 			}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/index"
-	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/scan"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -50,7 +50,7 @@ func TestScansIgnoreAWrongClock(t *testing.T) {
 					}
 				}
 				n, _ := c.runningNode(0)
-				if got, err := n.Lister().Count(t.Context(), listing.Query{Bucket: clientKey(0).Bucket}); err != nil || got != int64(len(want)) {
+				if got, err := n.Lister().Count(t.Context(), scan.Query{Bucket: clientKey(0).Bucket}); err != nil || got != int64(len(want)) {
 					t.Errorf("the count is %d with the error %v, want %d", got, err, len(want))
 				}
 			})
@@ -85,7 +85,7 @@ func scanInEveryWay(t *testing.T, c *Cluster) map[string][]string {
 	}
 	for _, sorted := range []bool{false, true} {
 		run(fmt.Sprint("a list with sorted=", sorted), func(add func(string)) error {
-			return n.Lister().List(t.Context(), listing.Query{Bucket: bucket, Sorted: sorted}, func(keys []string) error {
+			return n.Lister().List(t.Context(), scan.Query{Bucket: bucket, Sorted: sorted}, func(keys []string) error {
 				for _, key := range keys {
 					add(key)
 				}
