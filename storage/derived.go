@@ -144,7 +144,17 @@ func (r IndexReader) Get(k Key) (vclock.Object, error) {
 	return st.record.Object, st.err
 }
 
-// Version returns a number that changes with every write of a local record, without reading the record. The result of Get
+// IsUnchanged reports whether a local record still has a version that Version has returned, or the digest that it had then.
+func (r IndexReader) IsUnchanged(k Key, version, digest uint64) bool {
+	// The cache is at least as new as the snapshot. It comes first, because the database copies a record to return its version.
+	var buf [128]byte // large enough for most keys
+	if cached := r.s.cache.getDigest(codec.RecordKeyspace.AppendKey(buf[:0], k)); cached != 0 && cached == digest {
+		return true
+	}
+	return version != 0 && version == r.Version(k)
+}
+
+// Version returns a number that changes with every write of a local record, without decoding the record. The result of Get
 // is at least as new as that version. Version returns 0 if the record is missing or corrupt, which Get then reports.
 func (r IndexReader) Version(k Key) uint64 {
 	item, err := r.txn.LookUp(codec.RecordKey(k))

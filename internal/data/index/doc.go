@@ -34,7 +34,8 @@
 //	catalog.go    the indexes that the bucket properties declare, and the entries of a record
 //	expiry.go     the indexes of expiry times, which serve the change feed
 //	match.go      which terms of an object a query matches
-//	checked.go    the cache of those terms
+//	window.go     the next few of those terms, in little memory
+//	checked.go    the cache of those windows
 //	build.go      the worker that indexes existing records
 //	service.go    the API
 //	plan.go       step 2

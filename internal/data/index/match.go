@@ -1,8 +1,6 @@
 package index
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/data/index/terms"
@@ -56,69 +54,48 @@ type matcher struct {
 	visibility visibility
 }
 
-// matches returns the terms of o that the query selects at the given time.
-func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
-	add := func(t terms.Term) {
-		isInRange := t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0
-		if isInRange && (m.regex == nil || m.regex.Matches(t.String())) {
-			found = append(found, matchedTerm{t.Encode(), t})
+// window returns the terms of o that are in the query's range at the given time, from the encoded
+// term from on, as far as they fit into maxBytes.
+func (m *matcher) window(o vclock.Object, now time.Time, from string, maxBytes int) termWindow {
+	b := windowBuilder{from: from, maxBytes: maxBytes}
+	m.visitTerms(m.visibility.siblings(o, now), func(t terms.Term) { b.add(t, false) })
+
+	// Another replica may have replaced the winner, so that a hidden value wins in the merged object.
+	mayHideValues := len(o.Siblings) > 1 && m.visibility != allLive
+	if mayHideValues {
+		m.visitTerms(allLive.siblings(o, now), func(t terms.Term) { b.add(t, true) })
+	}
+	return b.finish()
+}
+
+// visitTerms visits the terms of the siblings that are in the query's range. A term may come more than once.
+func (m *matcher) visitTerms(siblings []vclock.Sibling, visit func(terms.Term)) {
+	visitIfInRange := func(t terms.Term) {
+		if t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0 {
+			visit(t)
 		}
 	}
-	siblings := m.visibility.siblings(o, now)
+
 	for i := range siblings {
 		s := &siblings[i]
 		visitHeaderTerms(s, func(field string, t terms.Term) {
 			if field == m.field {
-				add(t)
+				visitIfInRange(t)
 			}
 		})
 		if m.index.extractor != nil && mayBeJSON(s) {
-			m.index.extractor.Extract(s.Value, func(_ int, t terms.Term) { add(t) })
+			m.index.extractor.Extract(s.Value, func(_ int, t terms.Term) { visitIfInRange(t) })
 		}
 	}
-	slices.SortFunc(found, func(a, b matchedTerm) int { return a.compare(b.encoded) })
-	return slices.Compact(found)
 }
 
-// hiddenMatches returns the selected terms of all values of o if last-write-wins may hide some of them. Another replica
-// may have replaced the winner, so that a hidden value wins in the merged object.
-func (m matcher) hiddenMatches(o vclock.Object, now time.Time) matchedTerms {
-	if len(o.Siblings) < 2 || m.visibility == allLive {
-		return nil
-	}
-	m.visibility = allLive
-	return m.matches(o, now)
-}
-
-type matchedTerm struct {
-	encoded string
-	term    terms.Term
-}
-
-func (t matchedTerm) compare(encoded string) int { return strings.Compare(t.encoded, encoded) }
-
-// matchedTerms is sorted by the encoded terms.
-type matchedTerms []matchedTerm
-
-func (m matchedTerms) find(encoded string) (text string, ok bool) {
-	i, ok := slices.BinarySearchFunc(m, encoded, matchedTerm.compare)
+// find returns the text of an encoded term if the record r has that term. It does not apply the regex.
+func (m *matcher) find(r *checkedRecord, encoded string) (text string, isHidden, ok bool) {
+	isHidden, ok = r.terms.find(encoded)
 	if !ok {
-		return "", false
+		return "", false, false
 	}
-	return m[i].term.String(), true
-}
 
-// hasAfter reports whether any term follows the given term.
-func (m matchedTerms) hasAfter(encoded string) bool {
-	return len(m) > 0 && m[len(m)-1].encoded > encoded
-}
-
-// size estimates the memory of the list in bytes.
-func (m matchedTerms) size() int {
-	const elementBytes = 56
-	n := elementBytes * cap(m)
-	for _, t := range m {
-		n += len(t.encoded) + t.term.Size()
-	}
-	return n
+	kind, _ := terms.KindOf(m.field)
+	return r.terms.text(kind, encoded), isHidden, true
 }

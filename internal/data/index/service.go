@@ -34,7 +34,8 @@ type Config struct {
 	Grace         *cluster.Grace
 	// Throttle blocks until background work that costs as much as transferring n objects may go on.
 	Throttle func(ctx context.Context, n int) error
-	// BufferBytes limits the pages that one query holds in memory, and also the node's cache of terms. The default is 8 MiB.
+	// BufferBytes limits the pages that one query holds in memory. The default is 8 MiB.
+	// The node's cache of terms has four times that size.
 	BufferBytes int
 	Logger      *slog.Logger
 }
@@ -65,7 +66,7 @@ func New(cfg Config) *Service {
 	cfg.BufferBytes = cmp.Or(cfg.BufferBytes, 8<<20)
 	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1), pageSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
 	s.slowSlots = make(chan struct{}, maxSlowPages)
-	s.checked.maxBytes = cfg.BufferBytes
+	s.checked.maxBytes = 4 * cfg.BufferBytes
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	s.PropertiesChanged()
 	return s

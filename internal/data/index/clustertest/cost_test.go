@@ -86,3 +86,39 @@ func TestQuerySkipsDeletedEntriesOfLaterTerms(t *testing.T) {
 		}
 	})
 }
+
+func allocatedBy(work func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	work()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// This test counts allocations too, so it must not run in parallel with any other.
+func TestHitsOfDocumentsWithManyTermsNeedNoFurtherParse(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"word_bin":"/words"}}`)
+
+		const documents, termsEach, hits = 80, 1000, 3000
+		words := make([]string, termsEach)
+		for i := range words {
+			words[i] = fmt.Sprintf(`"%04d%s"`, i, strings.Repeat("w", 100))
+		}
+		value := `{"words":[` + strings.Join(words, ",") + `]}`
+		for i := range documents {
+			m.Put(fmt.Sprint("k", i), value)
+		}
+
+		allocated := allocatedBy(func() {
+			if page := m.AwaitPage(fmt.Sprint("/buckets/b/index/word_bin/0/9?max_results=", hits)); len(page.Keys) != hits {
+				t.Fatalf("got %d hits, want %d", len(page.Keys), hits)
+			}
+		})
+		if perHit := int(allocated / hits); perHit > len(value)/2 {
+			t.Errorf("each hit has allocated %d bytes, and a document has %d", perHit, len(value))
+		}
+	})
+}

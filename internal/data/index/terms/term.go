@@ -62,9 +62,6 @@ func (t Term) String() string {
 	return formatNumber(t.isNegative, t.text, int(t.point))
 }
 
-// Size estimates the memory that the term refers to, in bytes.
-func (t Term) Size() int { return len(t.order) }
-
 func (t Term) hasFraction() bool { return t.isScaled && int(t.point) < len(t.text) }
 
 // Compare orders two terms of the same kind: numbers by value, and all others bytewise.
@@ -81,6 +78,8 @@ func Parse(kind Kind, text string) (t Term, ok bool) {
 	}
 	return parseNumber(text)
 }
+
+var zero = Term{text: "0", order: "\x02"}
 
 // maxExponent limits the exponent that a number may be written with, because its term has all the digits.
 const maxExponent = 999
@@ -107,7 +106,7 @@ func parseNumber(text string) (t Term, ok bool) {
 	digits := strings.TrimLeft(whole+fraction, "0")
 	point := len(digits) - len(fraction) + exponent
 	if digits = strings.TrimRight(digits, "0"); digits == "" {
-		return Term{text: "0", order: "\x02"}, true
+		return zero, true
 	}
 	order := orderOfNumber(negative, digits, point)
 	return Term{text: digits, order: order, point: int32(point), isScaled: true, isNegative: negative}, true
@@ -136,12 +135,14 @@ func formatNumber(negative bool, digits string, point int) string {
 	return sign + digits + strings.Repeat("0", point-len(digits))
 }
 
+// pointBias keeps the usual magnitudes free of zero bytes, which would have to be escaped.
+const pointBias = 0x80808080
+
 // orderOfNumber returns bytes that sort like a number other than zero: its sign, its magnitude and its digits. All bytes
 // of a negative number are inverted, and a final 0xff makes -0.12 sort before -0.1.
 func orderOfNumber(negative bool, digits string, point int) string {
-	const bias = 0x80808080 // keeps the usual magnitudes free of zero bytes, which would have to be escaped
 	b := append(make([]byte, 0, len(digits)+6), 3)
-	b = append(binary.BigEndian.AppendUint32(b, uint32(int64(point)+bias)), digits...)
+	b = append(binary.BigEndian.AppendUint32(b, uint32(int64(point)+pointBias)), digits...)
 	if negative {
 		for i := range b {
 			b[i] = ^b[i]
@@ -150,6 +151,25 @@ func orderOfNumber(negative bool, digits string, point int) string {
 		b = append(b, 0xff)
 	}
 	return string(b)
+}
+
+// numberOfOrder returns the number that sorts as the given bytes do.
+func numberOfOrder(order string) Term {
+	if order == zero.order {
+		return zero
+	}
+
+	b := []byte(order[1:])
+	isNegative := order[0] < zero.order[0]
+	if isNegative {
+		b = b[:len(b)-1]
+		for i := range b {
+			b[i] = ^b[i]
+		}
+	}
+
+	point := int32(binary.BigEndian.Uint32(b) - pointBias)
+	return Term{text: string(b[4:]), order: order, point: point, isScaled: true, isNegative: isNegative}
 }
 
 // An encoded term sorts like the term, and marks its own end, so that a key can follow it:
@@ -168,27 +188,50 @@ const (
 	escapedZero    = 0xff
 )
 
-func (t Term) isLong() bool { return len(t.order) > maxEncodedBytes }
+// IsLong reports whether an index entry has only the start of the term.
+func (t Term) IsLong() bool { return len(t.order) > maxEncodedBytes }
 
-// encodeStart returns the escaped first bytes of the term, followed by a zero byte and mark.
-func (t Term) encodeStart(mark byte) string {
-	return strings.ReplaceAll(t.order[:min(len(t.order), maxEncodedBytes)], "\x00", "\x00\xff") + "\x00" + string([]byte{mark})
+// appendStart appends the escaped first bytes of the term, followed by a zero byte and mark.
+func (t Term) appendStart(b []byte, mark byte) []byte {
+	start := t.order[:min(len(t.order), maxEncodedBytes)]
+	b = append(b, strings.ReplaceAll(start, "\x00", "\x00\xff")...)
+	return append(b, 0, mark)
+}
+
+func (t Term) encodeStart(mark byte) string { return string(t.appendStart(nil, mark)) }
+
+// AppendEncoded appends the form of the term in an index entry.
+func (t Term) AppendEncoded(b []byte) []byte {
+	if !t.IsLong() {
+		return t.appendStart(b, endOfTerm)
+	}
+	sum := sha256.Sum256([]byte(t.order))
+	return append(t.appendStart(b, endOfLongTerm), sum[:hashBytes]...)
 }
 
 // Encode returns the form of the term in an index entry.
-func (t Term) Encode() string {
-	if !t.isLong() {
-		return t.encodeStart(endOfTerm)
+func (t Term) Encode() string { return string(t.AppendEncoded(make([]byte, 0, 64))) }
+
+// Decode is the inverse of [Term.Encode] for a term of the given kind. ok is false if the term is long.
+func Decode(kind Kind, encoded string) (t Term, ok bool) {
+	escaped, _, isCut := strings.Cut(encoded, "\x00\x01")
+	// The hash of a long term may contain the end of a short one.
+	if !isCut || strings.Contains(escaped, "\x00\x02") {
+		return Term{}, false
 	}
-	sum := sha256.Sum256([]byte(t.order))
-	return t.encodeStart(endOfLongTerm) + string(sum[:hashBytes])
+
+	order := strings.ReplaceAll(escaped, "\x00\xff", "\x00")
+	if kind == Binary {
+		return Term{text: order, order: order}, true
+	}
+	return numberOfOrder(order), true
 }
 
 // Bounds returns a range of encoded terms, with any key appended, that contains all terms from low to high. from belongs
 // to the range and to does not. The range can also contain long terms that are outside the limits.
 func Bounds(low, high Term) (from, to string) {
 	from, to = low.encodeStart(endOfTerm), high.encodeStart(endOfLongTerm)
-	if high.isLong() {
+	if high.IsLong() {
 		to = high.encodeStart(afterLongTerms)
 	}
 	return from, to
@@ -197,8 +240,8 @@ func Bounds(low, high Term) (from, to string) {
 // Split divides an encoded term that is followed by a key. ok is false if s does not start with an encoded term.
 func Split(s string) (encoded, key string, ok bool) {
 	for i := 0; ; {
-		zero := strings.IndexByte(s[i:], 0)
-		if i += zero + 2; zero < 0 || i > len(s) {
+		at := strings.IndexByte(s[i:], 0)
+		if i += at + 2; at < 0 || i > len(s) {
 			return "", "", false
 		}
 		switch mark := s[i-1]; {

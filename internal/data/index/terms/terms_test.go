@@ -26,12 +26,15 @@ func TestEncodingFormat(t *testing.T) {
 }
 
 // checkOrder checks the entries of two terms against the order that an oracle gives them.
-func checkOrder(t *testing.T, a, b Term, key string, want int) {
+func checkOrder(t *testing.T, kind Kind, a, b Term, key string, want int) {
+	if decoded, ok := Decode(kind, a.Encode()); ok == a.IsLong() || ok && decoded != a {
+		t.Errorf("%q is decoded as %q, %v", a, decoded, ok)
+	}
 	entry := a.Encode() + key
 	if encoded, rest, ok := Split(entry); !ok || encoded != a.Encode() || rest != key {
 		t.Errorf("%q is split into %q and %q", entry, encoded, rest)
 	}
-	if a.Compare(b) != want || (a == b) != (want == 0) || !(a.isLong() && b.isLong()) && strings.Compare(entry, b.Encode()+key) != want {
+	if a.Compare(b) != want || (a == b) != (want == 0) || !(a.IsLong() && b.IsLong()) && strings.Compare(entry, b.Encode()+key) != want {
 		t.Errorf("%q and %q do not compare as %d", a, b, want)
 	}
 	if from, to := Bounds(a, b); want <= 0 && (entry < from || entry >= to || b.Encode()+key < from || b.Encode()+key >= to) {
@@ -39,15 +42,23 @@ func checkOrder(t *testing.T, a, b Term, key string, want int) {
 	}
 }
 
+func TestHashOfALongTermIsNotTakenForTheEndOfATerm(t *testing.T) {
+	encoded := strings.Repeat("x", maxEncodedBytes) + "\x00\x02" + "hashed\x00\x01"
+	if term, ok := Decode(Binary, encoded); ok {
+		t.Errorf("a long term is decoded as %q", term)
+	}
+}
+
 func FuzzBinaryOrder(f *testing.F) {
 	long := strings.Repeat("x", maxEncodedBytes)
-	for _, pair := range [][2]string{{"", "\x00"}, {"a", "a\x00\x01"}, {"a\x00", "a\x01"}, {long, long + "\x00"}, {long + "a", long + "b"}} {
+	for _, pair := range [][2]string{{"", "\x00"}, {"a", "a\x00\x01"}, {"a\x00", "a\x01"}, {"\x00\x01\x00\x02\x00\xff", ""},
+		{long, long + "\x00"}, {long + "a", long + "b"}} {
 		f.Add(pair[0], pair[1], "\xff\x00k")
 	}
 	f.Fuzz(func(t *testing.T, x, y, key string) {
 		a, _ := Parse(Binary, x)
 		b, _ := Parse(Binary, y)
-		checkOrder(t, a, b, key, strings.Compare(x, y))
+		checkOrder(t, Binary, a, b, key, strings.Compare(x, y))
 	})
 }
 
@@ -68,7 +79,7 @@ func FuzzNumberOrder(f *testing.F) {
 		if rat(x).Cmp(rat(a.String())) != 0 {
 			t.Errorf("%s is shown as %s", x, a)
 		}
-		checkOrder(t, a, b, "k", rat(x).Cmp(rat(y)))
+		checkOrder(t, Number, a, b, "k", rat(x).Cmp(rat(y)))
 	})
 }
 
