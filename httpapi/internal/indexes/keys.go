@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -49,7 +50,14 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 		err := g.cfg.Lister.List(ctx, list, func(keys []string) error {
 			listed, last, selected = listed+len(keys), keys[len(keys)-1], selected[:0]
 			for _, key := range keys {
-				if (q.Field == fieldBucket || key <= high) && q.Regex.Matches(key) {
+				if q.Field != fieldBucket && key > high {
+					break
+				}
+				isMatch, err := q.Regex.Match(key)
+				if err = cmp.Or(err, ctx.Err()); err != nil { // The matches of a whole batch can take minutes.
+					return err
+				}
+				if isMatch {
 					selected = append(selected, key)
 				}
 			}

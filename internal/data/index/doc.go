@@ -36,6 +36,7 @@
 //	match.go      which terms of an object a query matches
 //	window.go     the next few of those terms, in little memory
 //	checked.go    the cache of those windows
+//	patterns.go   the cache of compiled regular expressions
 //	build.go      the worker that indexes existing records
 //	service.go    the API
 //	plan.go       step 2

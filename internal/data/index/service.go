@@ -46,6 +46,7 @@ type Service struct {
 	catalog     atomic.Pointer[catalog]
 	paused      atomic.Pointer[[]ID] // see isPaused
 	checked     checkedCache
+	patterns    patternCache
 	wakeBuilder chan struct{}
 	pageSlots   chan struct{} // a semaphore for the pages that are being built
 	slowSlots   chan struct{} // replaces pageSlots for the slow pages
@@ -189,8 +190,9 @@ func (e *IncompleteError) Error() string {
 
 // Query calls visit on the caller's goroutine with batches of hits, sorted by term and then by key. A key comes once for
 // each of its terms that matches. A batch is valid only during the call, and an error from visit stops the query and is
-// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged, UnknownError and
-// *IncompleteError. Query may have visited hits before it fails. The caller must limit the number of concurrent queries.
+// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged, UnknownError,
+// terms.CostlyMatchError and *IncompleteError. Query may have visited hits before it fails.
+// The caller must limit the number of concurrent queries.
 func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

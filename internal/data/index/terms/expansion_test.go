@@ -48,7 +48,7 @@ func TestPatternsExpandWithinTheLimit(t *testing.T) {
 				if !errors.Is(err, c.want) {
 					t.Errorf("%s: the error is %v, want %v", name, err, c.want)
 				}
-				pattern.Matches(term)
+				pattern.MayMatch(term)
 			})
 			if allocated > maxBytes && !longtest.HasRaceDetector() {
 				t.Errorf("%s: the pattern has allocated %d bytes", name, allocated)

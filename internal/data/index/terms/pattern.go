@@ -3,7 +3,6 @@ package terms
 import (
 	"errors"
 	"regexp"
-	"regexp/syntax"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -18,6 +17,7 @@ type Pattern struct {
 	source       string // without utf8Prefix
 	matchesBytes bool
 	regex        *regexp.Regexp
+	elements     int // at least 1; see pattern_size.go
 }
 
 const (
@@ -46,17 +46,17 @@ func CompilePattern(text string) (*Pattern, error) {
 	if isUTF8 {
 		expression = source
 	}
-	regex, err := compileBounded(expression)
-	if errors.Is(err, errTooLarge) {
+	regex, elements, err := compileBounded(expression)
+	if errors.Is(err, errTooLarge) || errors.Is(err, errTooWide) {
 		return nil, err
 	}
 	if err != nil {
-		if _, readable := syntax.Parse(source, syntax.Perl); readable != nil {
+		if _, readable := parseBounded(source); readable != nil {
 			err = readable // This error quotes the client's own text.
 		}
 		return nil, err
 	}
-	return &Pattern{source, !isUTF8, regex}, nil
+	return &Pattern{source, !isUTF8, regex, elements}, nil
 }
 
 // escapedCode returns the number in a hexadecimal or octal escape, and 0 for any other escape.
@@ -83,19 +83,16 @@ func widenBytes(s string) string {
 	}
 	wide := make([]rune, len(s))
 	for i := range wide {
-		if wide[i] = rune(s[i]); s[i] >= utf8.RuneSelf {
-			wide[i] += privateUse
-		}
+		wide[i] = widenByte(s[i])
 	}
 	return string(wide)
 }
 
-// Matches reports whether a term contains a match. A nil pattern matches every term.
-func (p *Pattern) Matches(term string) bool {
-	if p != nil && p.matchesBytes {
-		term = widenBytes(term)
+func widenByte(b byte) rune {
+	if b >= utf8.RuneSelf {
+		return privateUse + rune(b)
 	}
-	return p == nil || p.regex.MatchString(term)
+	return rune(b)
 }
 
 // widthMatters finds a wildcard without a star, a negated class, and the escapes that can match beyond ASCII.

@@ -20,10 +20,10 @@ var errTooLarge = errors.New("it expands to more than the limit of 10,000 elemen
 	"lower the counts in braces, or use * or + instead")
 
 // compileBounded is [regexp.Compile] for an expression of at most maxElements.
-func compileBounded(expression string) (*regexp.Regexp, error) {
-	tree, err := syntax.Parse(expression, syntax.Perl)
+func compileBounded(expression string) (regex *regexp.Regexp, elements int, err error) {
+	tree, err := parseBounded(expression)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 
 	// A query uses no captures, but each instruction would reserve room for all of them.
@@ -31,18 +31,19 @@ func compileBounded(expression string) (*regexp.Regexp, error) {
 		expression = withoutCaptures(expression)
 		tree, err = syntax.Parse(expression, syntax.Perl)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 	}
 
-	elements := countInstructions(tree) + countRanges(tree)/rangesPerElement
+	elements = max(1, countInstructions(tree)+countRanges(tree)/rangesPerElement)
 	if elements > maxElements {
-		return nil, errTooLarge
+		return nil, 0, errTooLarge
 	}
 
 	// If an expression starts with ^, package regexp builds a second program, which copies a
 	// class for each repetition. An empty group prevents that, and changes no match.
-	return regexp.Compile("()" + expression)
+	regex, err = regexp.Compile("()" + expression)
+	return regex, elements, err
 }
 
 // countInstructions estimates the length of the program. The parser limits the product of nested

@@ -23,7 +23,7 @@ func TestPatterns(t *testing.T) {
 			t.Fatalf("%q is encoded as %q: %v", c.pattern, p.Encode(), err)
 		}
 		for _, p := range []*Pattern{p, decoded} {
-			if !p.Matches(c.hit) || p.Matches(c.miss) {
+			if !p.MayMatch(c.hit) || p.MayMatch(c.miss) {
 				t.Errorf("%q must match %q and not %q", c.pattern, c.hit, c.miss)
 			}
 		}
