@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
@@ -91,7 +92,7 @@ func slowLister(err error, pauses ...time.Duration) func(context.Context, scan.Q
 // and sends keep-alives while it is idle.
 func TestStreamTiming(t *testing.T) {
 	const ms = time.Millisecond
-	incomplete := &scan.IncompleteError{Partitions: []uint16{7}, Total: 16}
+	incomplete := &scan.IncompleteError{Gaps: coverage.Gaps{7: {Required: 1}}, Total: 16}
 	for name, test := range map[string]struct {
 		path string
 		list func(context.Context, scan.Query, func([]string) error) error
@@ -107,11 +108,12 @@ func TestStreamTiming(t *testing.T) {
 		"an old path": {"/riak/b?keys=stream&props=false", slowLister(nil, 0, 0), []timedChunk{{0, `{"keys":["k0"]}`}, {0, `{"keys":[]}`}}},
 		"a failure": {"/buckets/b/keys?keys=stream", slowLister(incomplete, 10*ms, 10*ms, 10*ms), []timedChunk{
 			{10 * ms, `{"keys":["k0"]}`}, {30 * ms, `{"keys":["k1"]}`},
-			{30 * ms, `{"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
+			{30 * ms, `{"error":"partition 7 (of 16) cannot be listed completely at the moment; add partial=true to accept that"}`}, {30 * ms, "{"}}},
 		"a failure after silence": {"/buckets/b/keys?keys=stream", slowLister(incomplete, 2*time.Second), []timedChunk{
-			{1500 * ms, "{"}, {2 * time.Second, `"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
+			{1500 * ms, "{"}, {2 * time.Second, `"error":"partition 7 (of 16) cannot be listed completely at the moment; add partial=true to accept that"}`},
+			{2 * time.Second, "{"}}},
 		"out of time": {"/buckets/b/keys?keys=stream&timeout=500", slowLister(nil, 10*ms, time.Second), []timedChunk{
-			{10 * ms, `{"keys":["k0"]}`}, {500 * ms, `{"error":"timeout"}`}}},
+			{10 * ms, `{"keys":["k0"]}`}, {500 * ms, `{"error":"timeout"}`}, {500 * ms, "{"}}},
 		"longer than the timeout of other responses": {"/buckets/b/keys?keys=stream&timeout=3600000",
 			func(_ context.Context, _ scan.Query, visit func([]string) error) error {
 				time.Sleep(30 * time.Minute)
@@ -130,8 +132,9 @@ func TestStreamTiming(t *testing.T) {
 					t.Fatal(header)
 				}
 				got, err := readChunks(in, start)
-				if err != nil {
-					t.Fatal(err)
+				hasFailed := strings.Contains(fmt.Sprint(test.want), `"error"`)
+				if isTruncated := err != nil; isTruncated != hasFailed {
+					t.Fatalf("the response %v has ended with the error %v", got, err)
 				}
 				if test.want == nil {
 					if n := len(got); n < 100 || got[n-1].body != `{"keys":[]}` || got[n-2].body != `"keys":["k"]}` {
@@ -141,6 +144,9 @@ func TestStreamTiming(t *testing.T) {
 				}
 				if fmt.Sprint(got) != fmt.Sprint(test.want) {
 					t.Errorf("got  %v\nwant %v", got, test.want)
+				}
+				if hasFailed {
+					return
 				}
 				// The connection can be reused.
 				if r, body := rawhttp.Exchange(t, conn, in, "GET /ping HTTP/1.1\r\nHost: h\r\n\r\n"); r.StatusCode != 200 || body != "OK" {
@@ -282,7 +288,7 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 					return err
 				}
 			}
-			return &scan.IncompleteError{Partitions: []uint16{7}, Total: 16}
+			return &scan.IncompleteError{Gaps: coverage.Gaps{7: {Required: 1}}, Total: 16}
 		}
 		conn := serve(t, c.NewAPI(t)).Dial()
 		defer conn.Close()
@@ -296,7 +302,7 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 		for _, p := range got {
 			body.WriteString(p.body)
 		}
-		if json.Valid([]byte(body.String())) || !strings.HasSuffix(body.String(), "\n"+`{"error":"partition 7 (of 16) cannot be listed completely at the moment"}`+"\n") {
+		if json.Valid([]byte(body.String())) || !strings.HasSuffix(body.String(), "\n"+`{"error":"partition 7 (of 16) cannot be listed completely at the moment; add partial=true to accept that"}`+"\n") {
 			t.Errorf("got %.100q", body.String()[body.Len()-100:])
 		}
 	})

@@ -5,9 +5,9 @@ import "cartwheel/internal/data/index"
 // newIndexService creates the service for secondary indexes. It must run before the store's first write.
 func (n *Node) newIndexService() *index.Service {
 	return index.New(wire(n, index.Config{
-		View: n.clusterView, Call: n.peers.Call, Store: n.store, Props: n.props.Set, FetchProps: n.propSync.FetchFrom,
-		IsUnavailable: n.repair.recovery.IsUnavailable, Grace: &n.repair.grace, Throttle: n.repair.throttle.Wait,
-		BufferBytes: n.cfg.memoryBudgets().List, Logger: n.log,
+		View: n.clusterView, Call: n.peers.Call, Store: n.store, Props: n.props.Set,
+		Ranges: n.ranges, Survey: n.ranges.surveyor.Collect, ReadPartitions: n.ranges.pages.ReadPartitions,
+		Throttle: n.repair.throttle.Wait, CacheBytes: 4 * n.cfg.memoryBudgets().List, Logger: n.log,
 	}))
 }
 

@@ -67,7 +67,7 @@ func (s *apiNode) requestPathSamples() []metric.Sample {
 // report their own metrics.
 func (s *apiNode) backgroundSamples() []metric.Sample {
 	ae, sent, received := s.repair.antiEntropy.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
-	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
+	st, listed, pages := s.store.Stats(), s.ranges.Stats(), s.ranges.pages.Stats()
 	return []metric.Sample{
 		metric.Gauge("partitions_unsure",
 			"Partitions that this node is recovering and does not serve reads for, because acknowledged writes may be missing.",

@@ -120,13 +120,12 @@ type Node struct {
 	repair repair
 
 	// Other services (features.go, listing.go, backup.go).
-	workers       worker.Group
-	propSync      *propsync.Service
-	lists         *listService
-	replicaStates *scan.StateService
-	backups       *backupService
-	feed          *feed.Service
-	indexes       *index.Service
+	workers  worker.Group
+	propSync *propsync.Service
+	ranges   *rangeService
+	backups  *backupService
+	feed     *feed.Service
+	indexes  *index.Service
 
 	// Monitoring (monitor.go, aged_keys.go, stability.go, metrics.go, tracing.go).
 	monitor   *status.Monitor
@@ -197,8 +196,7 @@ func (n *Node) openServices() error {
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
 		CreateConsistentType: n.createConsistentType, OpenBuiltInType: n.openBuiltInType,
 	})
-	n.replicaStates = n.newReplicaStates()
-	n.lists = n.newListService()
+	n.ranges = n.newRangeService()
 	n.backups = n.newBackupService()
 	n.indexes = n.newIndexService()
 	n.feed = n.newFeedService()
@@ -216,7 +214,7 @@ func (n *Node) Coordinator() *quorum.Coordinator { return n.coordinator }
 func (n *Node) Linearizable() *cas.Service { return n.linearizable }
 
 // Lister returns the service that lists the keys and buckets of the whole cluster.
-func (n *Node) Lister() scan.Lister { return n.lists }
+func (n *Node) Lister() scan.Lister { return n.ranges }
 
 // View returns the current view of the cluster, or nil before the node has joined.
 func (n *Node) View() *quorum.View { return n.view.Load() }

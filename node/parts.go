@@ -26,10 +26,13 @@ func (n *Node) parts() nodeparts.Parts {
 		Samples: (*apiNode)(n).Samples, OnPropsChanged: n.onPropsChanged, CorruptionObserver: n.corruptionObserver,
 
 		ReconfigureLists: func(change func(*scan.Config)) {
-			cfg := n.listingConfig()
+			cfg := n.scanConfig(n.ranges)
 			change(&cfg)
-			n.lists.Coordinator.Close()
-			n.lists.Coordinator = scan.New(cfg)
+			surveyor := *n.ranges.surveyor
+			surveyor.Call = cfg.Call
+			cfg.Survey = surveyor.Collect
+			n.ranges.Coordinator.Close()
+			n.ranges.Coordinator = scan.New(cfg)
 		},
 		ReconfigureBackups: func(change func(*backup.Config)) {
 			cfg := n.backupConfig()

@@ -69,6 +69,7 @@ func TestWiringOfReaping(t *testing.T) {
 		k := m.StorageKey("k")
 		epochOf := given[backup.Config](m).ReapEpoch
 		wantSame(t, "the epoch of the reaped partition", epochOf(k.Partition), m.ReapEpochs.Latest())
+		wantSame(t, "the epoch for a range read", given[scan.Config](m).ReapEpoch(k.Partition), m.ReapEpochs.Latest())
 		wantSame(t, "the epoch of the other partition", epochOf(1-k.Partition), 0)
 
 		item := cluster.Item{Name: k.Name, Object: nodetest.NewObject(1, 1, false)}
@@ -76,23 +77,6 @@ func TestWiringOfReaping(t *testing.T) {
 		saved := nodetest.SavedKeys(t, filepath.Join(m.Config.DataDir, recovery.QuarantineDir))
 		wantSame(t, "the quarantined keys", strings.Join(saved, " "), "k")
 	}, nodetest.FastReaping)
-}
-
-func TestWiringLetsListsWaitForQueuedWrites(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) {
-			c.Storage.Commit = func(commit func() error) error {
-				time.Sleep(time.Millisecond)
-				return commit()
-			}
-		})[0]
-
-		done := make(chan error, 1)
-		m.Store.Merge(storage.Merge{Key: m.StorageKey("k"), Object: nodetest.NewObject(1, 1, false), Done: func(err error) { done <- err }})
-		nodetest.Must(t, given[scan.ServerConfig](m).Store.AwaitWrites())
-		wantSame(t, "the write is missing", m.LocalObject("k").Missing(), false)
-		nodetest.Must(t, <-done)
-	})
 }
 
 // A node's actors must not continue while its clock is behind the reap epoch.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -22,7 +21,6 @@ import (
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/feed"
-	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/scan"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/cleanup"
@@ -82,8 +80,7 @@ func wantReplicaState(t *testing.T, m, peer *nodetest.Node, s replicaState) {
 		"reads":          readLocally(m, k, "") != nil,
 		"backups":        given[backup.Config](m).IsUnavailable(p),
 		"list pages":     given[scan.ServerConfig](m).IsUnavailable(p),
-		"replica states": given[*scan.StateService](m).IsUnavailable(p),
-		"indexes":        given[index.Config](m).IsUnavailable(p),
+		"replica states": given[*scan.Surveyor](m).IsUnavailable(p),
 		"cleanup":        slices.Contains(given[*cleanup.PeerService](m).UnavailablePartitions(), p),
 		"the feed":       changes.IsAnyUnavailable(),
 		"the status":     slices.Contains(given[status.Config](m).Repair().Unsure, p),
@@ -96,9 +93,9 @@ func wantReplicaState(t *testing.T, m, peer *nodetest.Node, s replicaState) {
 		"reads":      readLocally(m, k, owner) != nil,
 		"the reaper": reaper.CheckStore() != nil,
 		"the feed":   changes.IfCurrent(func() error { return nil }) != nil,
-		"lists":      given[scan.ServerConfig](m).Hints(owner, func(scan.Walker) error { return nil }) != nil,
-		"backups":    given[backup.Config](m).ScanHints(owner, p, "", func(string, vclock.Object, error) bool { return true }) != nil,
-		"handoff":    awaitMerge(given[hintedhandoff.Config](m).Merge, k, vclock.Object{}) != nil,
+		"lists":      given[scan.ServerConfig](m).Store.Walk(owner, func(scan.Walker) error { return nil }) != nil,
+
+		"handoff": awaitMerge(given[hintedhandoff.Config](m).Merge, k, vclock.Object{}) != nil,
 	})
 }
 
@@ -214,10 +211,8 @@ func TestWiringCountsHandedOffRecords(t *testing.T) {
 		m.MergeLocally("k", "", o)
 		m.MergeLocally("k", owner, o)
 
-		owners, err := given[backup.Config](m).HintOwners(k.Partition)
-		nodetest.Must(t, err)
-		wantSame(t, "the hints for a backup", strings.Join(owners, " "), owner)
-		wantSame(t, "the hints for a list", strings.Join(given[*scan.StateService](m).HintOwners(), " "), owner)
+		hinted, _ := given[*scan.Surveyor](m).HintedReplicas()
+		wantSame(t, "the hints for a range read", slices.Equal(hinted, []storage.HintedReplica{{Owner: owner, Partition: k.Partition}}), true)
 
 		dropped := make(chan bool, 2)
 		done := func(ok bool, err error) { dropped <- ok && err == nil }

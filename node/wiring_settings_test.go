@@ -45,7 +45,7 @@ func TestWiringGivesEachComponentItsLimit(t *testing.T) {
 			"httpapi.Config.MaxDataTypeBytes":   m.Config.Storage.MaxDataTypeBytes,
 			"httpapi.Config.MaxWatchers":        int64(m.Config.MaxWatchers()),
 			"httpserver.Listener.SocketBuffer":  int64(b.SocketBuffer),
-			"index.Config.BufferBytes":          int64(b.List),
+			"index.Config.CacheBytes":           4 * int64(b.List),
 			"scan.Config.BufferBytes":           int64(b.List),
 			"quorum.Config.MaxFollowUpBytes":    b.Repairs,
 			"quorum.Config.MaxLargeWriteBytes":  b.LargeWrites,
@@ -132,13 +132,9 @@ func TestWiringPassesOnChangedProperties(t *testing.T) {
 		isInUse := slices.ContainsFunc(given[dataloss.Config](m).Buckets(), func(p props.Properties) bool { return p.NVal == 2 })
 		wantSame(t, "data loss is assessed for the bucket", isInUse, true)
 
-		value := scan.EncodeVersions(nodetest.NewObject(1, 1, false))
-		laterDelete := scan.EncodeVersions(nodetest.NewObject(3, 2, true))
-		for bucket, want := range map[string]bool{"b": false, "siblings": true} {
-			isLive, err := given[scan.Config](m).IsLive(ring.DefaultType, bucket, []string{string(value), string(laterDelete)})
-			nodetest.Must(t, err)
-			wantSame(t, "a value survives a concurrent delete in bucket "+bucket, isLive, want)
-		}
+		m.MergeLocally("deleted", "", nodetest.NewObject(1, 1, false))
+		m.MergeLocally("deleted", "", nodetest.NewObject(3, 2, true))
+		m.WantList(scan.Query{Bucket: "b"}, nil) // The later delete wins.
 
 		m.Put("k", "v")
 		wantSame(t, "the write is in the change log", isLogged(t, m, "k"), true)

@@ -174,7 +174,7 @@ func TestWiringOfIdentitiesAndVersions(t *testing.T) {
 		for name, nVal := range fieldsOfType[func(string) int](m) {
 			wantSame(t, name, nVal(ring.Key{Bucket: "single", Key: "k"}.Name()), 1)
 		}
-		wantSame(t, "the n_val of a list", given[scan.Config](m).NVal(ring.DefaultType, "single"), 1)
+		wantSame(t, "the n_val of a list", given[scan.Config](m).Buckets(ring.DefaultType, "single", false)[0].NVal, 1)
 		wantSame(t, "rebalancing knows the n_val", slices.Contains(given[membership.ReconfigConfig](m).NVals(), 1), true)
 		for name, current := range fieldsOfType[func() *props.Set](m) {
 			wantSame(t, name, current().Bucket(ring.DefaultType, "single").NVal, 1)

@@ -158,7 +158,7 @@ func TestReplicaIsHintedUntilItsLastHintIsDropped(t *testing.T) {
 	hints := []Key{hint("a", "1"), hint("a", "2"), hint("b", "1"), {Hint: "a", Partition: 8, Name: "3"}}
 	expectHinted := func(k Key, want bool) {
 		t.Helper()
-		if all := s.HintedReplicas(); slices.Contains(all, HintedReplica{k.Hint, k.Partition}) != want {
+		if all, _ := s.HintedReplicas(); slices.Contains(all, HintedReplica{k.Hint, k.Partition}) != want {
 			t.Errorf("the hinted replicas are %v, want %t for the replica of %+v", all, want, k)
 		}
 	}
@@ -175,12 +175,13 @@ func TestReplicaIsHintedUntilItsLastHintIsDropped(t *testing.T) {
 	}
 
 	s = restart(t, s, cfg)
+	beforeDrops := time.Now()
 	for _, k := range hints {
 		expectHinted(k, true)
 		mustDrop(t, s, k, object.Digest(), true)
 	}
-	if all := s.HintedReplicas(); len(all) != 0 {
-		t.Errorf("the replicas %v are hinted without any hints", all)
+	if all, withoutHints := s.HintedReplicas(); len(all) != 0 || withoutHints > time.Since(beforeDrops) {
+		t.Errorf("the replicas %v are hinted, or there has been no hint for %v", all, withoutHints)
 	}
 }
 

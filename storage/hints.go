@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
@@ -35,7 +36,8 @@ type hintSpace struct {
 	owners map[string]HintCount // only owners that have hints
 	// byPartition counts the hints of each owner in each partition. It has no zero counts.
 	byPartition map[HintedReplica]int64
-	used        int64 // total bytes; only the committer writes it, and so may read it without mu
+	changedAt   time.Time // the last change of byPartition, or else when the store was opened
+	used        int64     // total bytes; only the committer writes it, and so may read it without mu
 }
 
 // HintedReplica identifies an owner's replica of a partition, for which hints are stored.
@@ -46,16 +48,22 @@ type HintedReplica struct {
 
 // HintedReplicas returns the replicas for which the store has hints, in no particular order. It includes a hint from
 // before the hint is acknowledged until after it is dropped.
-func (s *Store) HintedReplicas() []HintedReplica {
+// If there are none, withoutHints says for how long that has been so.
+func (s *Store) HintedReplicas() (replicas []HintedReplica, withoutHints time.Duration) {
 	s.hints.mu.Lock()
 	defer s.hints.mu.Unlock()
-	return slices.Collect(maps.Keys(s.hints.byPartition))
+
+	if len(s.hints.byPartition) == 0 {
+		return nil, time.Since(s.hints.changedAt)
+	}
+	return slices.Collect(maps.Keys(s.hints.byPartition)), 0
 }
 
 // add adjusts the number and size of the hints for the owner and the partition of k by the given deltas.
 func (h *hintSpace) add(k Key, count, bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.changedAt = time.Now()
 	owner, replica := k.Hint, HintedReplica{k.Hint, k.Partition}
 	if h.byPartition[replica] += count; h.byPartition[replica] <= 0 {
 		delete(h.byPartition, replica)

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
+	"cartwheel/internal/base/wire"
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
@@ -310,6 +312,41 @@ func (n *Names) Object() (vclock.Object, error) {
 	st := n.s.readItem(n.txn, k, n.it.Item(), readAll)
 	n.reportRecord(k, st)
 	return st.record.Object, st.err
+}
+
+// AppendObject appends the encoding of what Object returns. A small record is not decoded for that.
+func (n *Names) AppendObject(dst []byte) ([]byte, error) {
+	var encoded []byte
+	_ = n.catchPanic(func() { // Object reports any error.
+		_ = n.it.Item().Value(func(value []byte) error {
+			if form, body, err := codec.Unseal(n.key, value); err == nil && form == codec.FormRecord {
+				encoded = objectIn(body)
+				dst = append(dst, encoded...)
+			}
+			return nil
+		})
+	})
+	if len(encoded) > 0 {
+		return dst, nil
+	}
+
+	o, err := n.Object()
+	if err != nil {
+		return dst, err
+	}
+	return o.Append(dst), nil
+}
+
+// objectIn returns the part of an encoded record that follows the run and the epoch of its actor, or nil.
+func objectIn(record []byte) []byte {
+	r := wire.Read(record, ErrCorrupt)
+	r.Uint64()
+	r.Uint(math.MaxUint64)
+
+	if r.Err() != nil {
+		return nil
+	}
+	return r.Rest()
 }
 
 // Bytes returns the size of the current record including its chunks or blob file, which is about what Object

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
@@ -64,7 +64,7 @@ func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 		}
 		for _, name := range i.Keys {
 			if k, err := ring.ParseName(string(name)); err == nil && (token == nil || token.Allows(auth.Read, k.Type, k.Bucket)) {
-				v.Keys = append(v.Keys, backup.PathOf(string(name)))
+				v.Keys = append(v.Keys, scan.PathOf(string(name)))
 			}
 		}
 		v.MoreKeys = i.MoreKeys || len(v.Keys) < len(i.Keys)

@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/scan"
 	"cartwheel/internal/model/crdt"
@@ -63,7 +64,7 @@ func (g *Group) addDropRoutes(rt *web.Router) {
 		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams, UsesTime: true})
 }
 
-var dropParams = []string{"confirm", "prefix", "before", "timeout"}
+var dropParams = []string{"confirm", "prefix", "before", "timeout", "partial"}
 
 // drop is a job that deletes the keys of a bucket that have a prefix and were not written after a
 // cutoff time. The cutoff is its only state. Lists omit deleted keys, so any node can resume the job
@@ -77,7 +78,8 @@ type drop struct {
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
 	lacksOwners          atomic.Bool  // a list has read fewer owners than the quorums in options need
-	mayMissWrites        atomic.Bool  // see scan.Query
+	isPartial            bool         // the client accepts lists that may miss writes
+	mayMissWrites        atomic.Bool  // such a list has had gaps
 	keptFutureKeys       atomic.Bool  // a key was kept whose timestamp lies in the future
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 	freeErr              error        // why expired values may remain; set before the drop ends
@@ -173,6 +175,11 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 			return nil, web.BadRequest(web.BadParameter, "before query parameter must be a time like 2026-01-31T12:00:00Z")
 		}
 	}
+	var partial coverage.Gaps
+	if problem := SetPartial(&partial, web.Optional[string]{Value: q.Get("partial"), Set: q.Has("partial")}); problem != "" {
+		return nil, web.BadRequest(web.BadParameter, problem)
+	}
+	d.isPartial = partial != nil
 	if g.cfg.Lister == nil || g.cfg.Background == nil {
 		return nil, web.NotReady()
 	}
@@ -262,7 +269,11 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 // A list also sees writes that exist only as hints, but a read does not. A second pass therefore
 // rechecks the keys that are still listed after the first.
 func (d *drop) run(ctx context.Context, stop func(error)) {
-	total, err := d.group.countKeys(ctx, d.listQuery())
+	var total int64
+	err := d.readRange(func(q scan.Query) (err error) {
+		total, err = d.group.cfg.Lister.Count(ctx, q)
+		return err
+	})
 	if err = cmp.Or(err, d.checkOwners()); err != nil {
 		stop(err)
 	}
@@ -301,9 +312,18 @@ func (d *drop) freeExpired(ctx context.Context) {
 	}
 }
 
-// listQuery returns the query that lists the keys that are being dropped.
-func (d *drop) listQuery() scan.Query {
-	return scan.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d, MayMissWrites: &d.mayMissWrites}
+// readRange calls read with the query for the keys that are being dropped, and remembers whether it has had gaps.
+func (d *drop) readRange(read func(scan.Query) error) error {
+	q := scan.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d}
+	if d.isPartial {
+		q.Gaps = coverage.Gaps{}
+	}
+
+	err := read(q)
+	if len(q.Gaps) > 0 {
+		d.mayMissWrites.Store(true)
+	}
+	return err
 }
 
 // OnMissingOwners records that a partition has too few owners for the bucket's deletes. The list may then lack a key, or
@@ -331,15 +351,16 @@ var errStillListed = errors.New("the key's latest write has not reached a majori
 // deleteUntilUnlisted deletes a key repeatedly until lists no longer show it, and gives up after
 // dropRechecks tries. It keeps a key that was written after the cutoff.
 func (d *drop) deleteUntilUnlisted(ctx context.Context, key string, read *quorum.GetResult) error {
-	q := d.listQuery()
-	q.Prefix, q.Limit = key, 1
 	for range dropRechecks {
 		if kept, err := d.deleteWithRetries(ctx, key, read); kept || err != nil {
 			return err
 		}
 		read = nil
 		listed := false
-		err := d.group.listNames(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
+		err := d.readRange(func(q scan.Query) error {
+			q.Prefix, q.Limit = key, 1
+			return d.group.cfg.Lister.List(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
+		})
 		if err != nil || !listed {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )
@@ -29,7 +28,8 @@ func (d *drop) keeps(written vclock.Time) bool {
 func (d *drop) shortfall() string {
 	var sentences []string
 	if d.mayMissWrites.Load() {
-		sentences = append(sentences, coverage.MissedWritesWarning)
+		sentences = append(sentences, "The members that could not be read are enough for a write quorum, so keys that only they have may remain; "+
+			`repeat the drop when "cartwheel status" shows a healthy cluster.`)
 	}
 	if d.keptFutureKeys.Load() {
 		sentences = append(sentences, "Some keys were kept because their timestamps lie in the future, so a clock is or was wrong; "+

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -32,7 +33,7 @@ const (
 // keyAction handles one key of a drop. read is the result of a read of that key, or nil.
 type keyAction = func(ctx context.Context, key string, read *quorum.GetResult) error
 
-// forEachKey calls do concurrently for every key of listQuery, at the rate of the repair throttles,
+// forEachKey calls do concurrently for every key of the drop, at the rate of the repair throttles,
 // and waits for the calls. It passes errors to stop.
 func (d *drop) forEachKey(ctx context.Context, stop func(error), do keyAction) {
 	groups := make(chan []ring.Key)
@@ -52,9 +53,9 @@ func (d *drop) forEachKey(ctx context.Context, stop func(error), do keyAction) {
 	workers.Wait()
 }
 
-// produceGroups sends all keys of listQuery to the channel, at the rate that the throttles allow.
+// produceGroups sends all keys of the drop to the channel, at the rate that the throttles allow.
 func (d *drop) produceGroups(ctx context.Context, groups chan<- []ring.Key) error {
-	return d.group.listNames(ctx, d.listQuery(), func(names []string) error {
+	send := func(names []string) error {
 		for chunk := range slices.Chunk(names, dropChargeKeys) {
 			keys := make([]ring.Key, len(chunk))
 			for i, name := range chunk {
@@ -70,7 +71,8 @@ func (d *drop) produceGroups(ctx context.Context, groups chan<- []ring.Key) erro
 			}
 		}
 		return nil
-	})
+	}
+	return d.readRange(func(q scan.Query) error { return d.group.cfg.Lister.List(ctx, q, send) })
 }
 
 // waitForThrottles charges this node for coordinating the deletes of keys and for the values that

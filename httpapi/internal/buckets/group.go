@@ -12,9 +12,10 @@
 //     early gets a 503. After a later failure the connection is closed in mid-response, so that the
 //     client cannot mistake the list for a complete one.
 //   - keys=stream starts within 1.5 s and sends a sequence of objects, each in its own chunk. The
-//     last object has no names, or is {"error": "..."}.
+//     last object has no names. After a failure, an error takes its place, and the connection is closed.
 //   - A limit makes the list sorted. The continuation is the last name with a checksum.
-//   - values=true reads the object of each key, and sends "objects" instead of "keys".
+//   - values=true sends "objects" instead of "keys".
+//   - partial=true adds "gaps" to the last object instead of failing.
 //
 // Names are JSON strings, in which invalid UTF-8 becomes U+FFFD. With encoding=url, names are
 // percent-encoded and keep all their bytes.
@@ -76,7 +77,7 @@ func New(cfg Config) *Group {
 }
 
 var (
-	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "scope"}
+	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "scope", "partial"}
 
 	// Riak's clients send props with lists and with requests for properties, and the Go client always sends timeout.
 	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props", "values"}, objects.RendererParams)}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/server/web"
 )
 
@@ -112,12 +113,16 @@ func (g *Group) prepareShortList(ctx context.Context, c *web.Context, l *listReq
 	return nil
 }
 
-// visitNames passes the names of an admitted list to visit, in batches.
-func (g *Group) visitNames(ctx context.Context, c *web.Context, l *listRequest, visit func([]string) error) error {
-	if l.fetched.Set {
-		return visit(l.fetched.Value)
+// visitList passes the objects of an admitted list to visitObject, or else its names to visitNames, in batches.
+func (g *Group) visitList(ctx context.Context, c *web.Context, p *page, visitNames func([]string) error, visitObject objects.RowVisitor) error {
+	switch l := p.req; {
+	case l.values:
+		return g.visitObjects(ctx, c, p, visitObject)
+	case l.fetched.Set:
+		return visitNames(l.fetched.Value)
+	default:
+		return g.visibleNames(c, ctx, l.query, visitNames)
 	}
-	return g.visibleNames(c, ctx, l.query, visit)
 }
 
 // countNames returns the number of names in an admitted list.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
@@ -124,7 +126,6 @@ func TestListQuery(t *testing.T) {
 		var got scan.Query
 		var left time.Duration
 		c.OnList = func(ctx context.Context, q scan.Query, _ func([]string) error) error {
-			q.MayMissWrites = nil // This field is a result, and no parameter.
 			deadline, _ := ctx.Deadline()
 			got, left = q, time.Until(deadline).Round(time.Second)
 			return nil
@@ -136,16 +137,17 @@ func TestListQuery(t *testing.T) {
 			query   scan.Query
 			timeout time.Duration
 		}{
-			{"/buckets/b/keys?keys=true", scan.Query{Type: "default", Bucket: "b", N: 3}, 8 * time.Minute},
-			{"/buckets/one/keys?keys=stream", scan.Query{Type: "default", Bucket: "one", N: 1}, 8 * time.Minute},
+			{"/buckets/b/keys?keys=true", scan.Query{Type: "default", Bucket: "b"}, 8 * time.Minute},
+			{"/buckets/one/keys?keys=stream", scan.Query{Type: "default", Bucket: "one"}, 8 * time.Minute},
 			{"/buckets?buckets=true", scan.Query{Type: "default", N: 1}, 5 * time.Minute},
-			{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", scan.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00", N: 3}, 90 * time.Second},
-			{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", scan.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true, N: 3}, time.Hour},
-			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", scan.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
+			{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", scan.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00"}, 90 * time.Second},
+			{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", scan.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true}, time.Hour},
+			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", scan.Query{Type: "default", Bucket: "b", Sorted: true}, 0},
+			{"/buckets/b/keys?keys=true&partial=true", scan.Query{Type: "default", Bucket: "b", Gaps: coverage.Gaps{}}, 8 * time.Minute},
 			{"/riak?buckets=true&sort=default", scan.Query{Type: "default", N: 1}, 5 * time.Minute},
 		} {
 			WantResponse(t, Do(a, "GET", test.path, ""), 200, "-")
-			if got != test.query || left != test.timeout {
+			if !reflect.DeepEqual(got, test.query) || left != test.timeout {
 				t.Errorf("%s: got %+v %v, want %+v %v", test.path, got, left, test.query, test.timeout)
 			}
 		}
@@ -157,14 +159,15 @@ func TestListFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
 		a := c.NewAPI(t)
+		away := coverage.Of([]int{1}).Without(1, "n2 is away")
 		for _, test := range []struct {
 			err    error
 			status int
 			text   string
 			retry  bool
 		}{
-			{&scan.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
-				"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
+			{&scan.IncompleteError{Gaps: coverage.Gaps{3: away, 4: away, 9: away}, Total: 16}, 503,
+				"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away; add partial=true to accept that", true},
 			{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
 			{context.Canceled, 499, "the client closed the connection", false},
 			{scan.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},

@@ -12,15 +12,13 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// listNames passes the keys or buckets that q selects to visit, in batches. It sets q.N from the
-// bucket properties.
+// listNames passes the keys or buckets that q selects to visit, in batches.
 //
 // A list of buckets succeeds even if the owners of a bucket with a smaller n_val than its type are
 // down. Such a bucket is then listed although it may be empty. Omitting it could make the list
 // incomplete, and failing would make every list depend on every member.
 func (g *Group) listNames(ctx context.Context, q scan.Query, visit func([]string) error) error {
 	if q.Bucket != "" {
-		q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 		return g.cfg.Lister.List(ctx, q, visit)
 	}
 	// Start with the smallest n_val, whose owners have the keys of all buckets. If they are not
@@ -43,6 +41,9 @@ func (g *Group) listNames(ctx context.Context, q scan.Query, visit func([]string
 		}
 		q.N, replicas = next.NVal, next.Replicas()
 		m := bucketMerger{q: q, visit: visit}
+		if replicas < set.Bucket(q.Type, "").Replicas() { // Only the last attempt may have gaps.
+			m.q.Gaps = nil
+		}
 		for name := range narrow {
 			if set.Bucket(q.Type, name).Replicas() < replicas && strings.HasPrefix(name, q.Prefix) && name >= q.Start {
 				m.assumed = append(m.assumed, name)
@@ -56,16 +57,10 @@ func (g *Group) listNames(ctx context.Context, q scan.Query, visit func([]string
 	}
 }
 
-// countKeys returns the number of keys that q selects in one bucket.
-func (g *Group) countKeys(ctx context.Context, q scan.Query) (int64, error) {
-	q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
-	return g.cfg.Lister.Count(ctx, q)
-}
-
 // visibleCount returns the number of names that visibleNames would list.
 func (g *Group) visibleCount(c *web.Context, ctx context.Context, q scan.Query) (n int64, err error) {
 	if q.Bucket != "" {
-		return g.countKeys(ctx, q)
+		return g.cfg.Lister.Count(ctx, q)
 	}
 	err = g.visibleNames(c, ctx, q, func(names []string) error { n += int64(len(names)); return nil })
 	return n, err

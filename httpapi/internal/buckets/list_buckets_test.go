@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/scan"
 	. "cartwheel/internal/testkit/apitest"
 )
@@ -35,7 +36,7 @@ func TestListBucketsWhileMembersAreDown(t *testing.T) {
 	c.OnList = func(ctx context.Context, q scan.Query, visit func([]string) error) error {
 		asked = append(asked, q.N)
 		if q.N < atLeast {
-			return &scan.IncompleteError{Partitions: []uint16{1}, Total: 16}
+			return &scan.IncompleteError{Gaps: coverage.Gaps{1: {Required: 1}}, Total: 16}
 		}
 		names := c.Names(q)
 		if q.Limit > 0 {

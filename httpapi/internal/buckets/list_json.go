@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"encoding/json/jsontext"
@@ -32,18 +31,23 @@ type page struct {
 	more bool   // there are names beyond the limit
 }
 
-// takeNames adds as many of the names to the page as its limit allows, and returns them.
-func (p *page) takeNames(names []string) []string {
+// take adds as many of the next n names to the page as its limit allows, and returns their number.
+func (p *page) take(n int, name func(i int) string) int {
 	if p.req.limit == 0 {
-		return names
+		return n
 	}
-	if remaining := p.req.limit - p.seen; len(names) > remaining {
-		names, p.more = names[:remaining], true
+	if remaining := p.req.limit - p.seen; n > remaining {
+		n, p.more = remaining, true
 	}
-	if p.seen += len(names); len(names) > 0 {
-		p.last = strings.Clone(names[len(names)-1]) // The clone lets the rest of the batch be freed.
+	if p.seen += n; n > 0 {
+		p.last = strings.Clone(name(n - 1)) // The clone lets the rest of the batch be freed.
 	}
-	return names
+	return n
+}
+
+// takeNames is like take, and returns the names.
+func (p *page) takeNames(names []string) []string {
+	return names[:p.take(len(names), func(i int) string { return names[i] })]
 }
 
 // errIfFull returns errPageFull once a name beyond the limit has been seen.
@@ -54,9 +58,9 @@ func (p *page) errIfFull() error {
 	return nil
 }
 
-// appendContinuation appends the JSON field "continuation", with a leading comma, if there is a
-// next page.
-func (p *page) appendContinuation(b []byte) []byte {
+// appendEnd appends the JSON fields "gaps" and "continuation" with leading commas, if the page has them.
+func (p *page) appendEnd(b []byte) []byte {
+	b = AppendGaps(b, p.req.query.Gaps)
 	if p.more {
 		b = append(append(append(b, `,"continuation":"`...), encodeContinuation(p.req.query, p.last)...), '"')
 	}
@@ -88,9 +92,6 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		if len(b) < l.bufferBytes() {
 			return b
 		}
-		if sentBytes == 0 {
-			l.warning.SetHeader(c)
-		}
 		if sentBytes += len(b); sendErr == nil {
 			sendErr = c.SendChunk(b)
 		}
@@ -104,10 +105,8 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		}
 		return sendErr
 	}
-	err := g.visitNames(ctx, c, &l, func(names []string) error {
-		if names = p.takeNames(names); l.values {
-			return cmp.Or(l.readObjects(ctx, c, names, addObject), p.errIfFull())
-		}
+	addNames := func(names []string) error {
+		names = p.takeNames(names)
 		if err := CheckNames(l.escaped, names...); err != nil {
 			return err
 		}
@@ -117,8 +116,8 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 			}
 		}
 		return p.errIfFull()
-	})
-	err = c.RevocationOr(err)
+	}
+	err := c.RevocationOr(g.visitList(ctx, c, &p, addNames, addObject))
 	sent := sentBytes > 0
 	failed := err != nil && !errors.Is(err, errPageFull)
 	switch {
@@ -131,8 +130,7 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		_ = c.SendChunk(append(AppendError(c, append(b, '\n'), e), '\n')) // The client may have disconnected too.
 		c.Abort(e.Status)
 	}
-	b = l.warning.Deliver(c, append(b, ']'), sent)
-	b = append(p.appendContinuation(b), "}\n"...)
+	b = append(p.appendEnd(append(b, ']')), "}\n"...)
 	c.ExtendWriteDeadline()
 	if sent {
 		_, _ = c.Write(b) // An error means that the client has disconnected.

@@ -15,8 +15,7 @@ const (
 	streamChunkBytes = 64 << 10
 	maxFlushDelay    = 100 * time.Millisecond
 	// firstByteTimeout is how long a stream waits for its first name before it starts the response
-	// anyway. Until then, a failure can set the HTTP status. Later it is only an object in the
-	// stream, and riak-js and the Ruby client then treat the partial list as complete. Unresponsive
+	// anyway. Until then, a failure can set the HTTP status. Unresponsive
 	// members are detected within one second, and clients abandon an endpoint that sends nothing
 	// for two.
 	firstByteTimeout = 1500 * time.Millisecond
@@ -35,14 +34,7 @@ func (g *Group) sendListStream(ctx context.Context, c *web.Context, l listReques
 	c.Header()["X-Accel-Buffering"] = []string{"no"} // This stops nginx from buffering the stream.
 	w.startTimer()
 	defer w.stop()
-	visit := w.addNames
-	if l.values {
-		// The reads do not hold the lock, so that keep-alives continue during a slow read.
-		visit = func(names []string) error {
-			return cmp.Or(l.readObjects(ctx, c, w.page.takeNames(names), w.addObject), w.page.errIfFull())
-		}
-	}
-	return w.finishList(g.visitNames(ctx, c, &l, visit))
+	return w.finishList(g.visitList(ctx, c, &w.page, w.addNames, w.addObject))
 }
 
 // stream writes a streamed list. The lister writes through addNames, and a timer flushes names and
@@ -153,18 +145,12 @@ func (w *stream) resetTimer(d time.Duration) {
 // keep-alive. The caller must hold w.lock.
 func (w *stream) flush() {
 	if w.hasNames {
-		w.sendObject(append(w.closeNames(), '}'))
+		w.sendObject(append(w.names, "]}"...))
 		w.names, w.hasNames = append(w.names[:0], w.prefix...), false
 	} else {
 		w.sendKeepAlive()
 	}
 	w.resetTimer(keepAliveInterval)
-}
-
-// closeNames ends the array of names, and returns the object without its closing brace. A warning
-// goes into the earliest object, because a client with a limit may not read the last one.
-func (w *stream) closeNames() []byte {
-	return w.page.req.warning.Deliver(w.c, append(w.names, ']'), w.sent)
 }
 
 // sendKeepAlive sends the opening brace of the next object, or a newline if that brace has been
@@ -193,9 +179,6 @@ func (w *stream) sendObject(object []byte) {
 // sendChunk sends one chunk, preceded by w.head if it is the first. It records a write error in
 // w.sendErr. The caller must hold w.lock or have stopped the timer.
 func (w *stream) sendChunk(piece []byte) {
-	if !w.sent {
-		w.page.req.warning.SetHeader(w.c)
-	}
 	if !w.sent && w.head != nil {
 		w.sendErr = w.c.SendChunk(w.head)
 	}
@@ -214,7 +197,7 @@ func (w *stream) stop() {
 }
 
 // finishList stops the timer, and sends the remaining names and the final object, given the
-// lister's result err. If the list has failed, the final object is the error. If it failed before
+// lister's result err. If the list has failed, it sends the error and closes the connection. If it failed before
 // anything was sent, finishList returns the error instead.
 func (w *stream) finishList(err error) *web.Error {
 	w.stop()
@@ -226,13 +209,16 @@ func (w *stream) finishList(err error) *web.Error {
 	case failed && !w.sent:
 		return earlyListError(w.c, err)
 	case w.hasNames:
-		w.sendObject(append(w.closeNames(), '}'))
+		w.sendObject(append(w.names, "]}"...))
 		w.names = append(w.names[:0], w.prefix...)
 	}
 	if failed {
-		w.sendObject(AppendError(w.c, nil, ListError(err)))
-		return nil
+		// Riak's clients ignore the error. They notice the broken connection, or behind a proxy the unfinished object.
+		e := ListError(err)
+		w.sendObject(AppendError(w.c, nil, e))
+		w.sendKeepAlive()
+		w.c.Abort(e.Status)
 	}
-	w.sendObject(append(w.page.appendContinuation(w.closeNames()), '}'))
+	w.sendObject(append(w.page.appendEnd(append(w.names, ']')), '}'))
 	return nil
 }

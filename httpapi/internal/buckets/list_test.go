@@ -105,7 +105,7 @@ func FuzzListName(f *testing.F) {
 func TestStreamIgnoresStaleTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := httptest.NewRecorder()
-		l := listRequest{warning: new(ListWarning), noun: "keys"}
+		l := listRequest{noun: "keys"}
 		w := stream{page: page{req: &l}, c: &web.Context{ResponseWriter: out}, prefix: []byte(`{"keys":[`), lock: make(chan struct{}, 1)}
 		w.names = append(w.names, w.prefix...)
 		w.startTimer()

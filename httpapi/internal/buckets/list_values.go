@@ -1,9 +1,12 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 )
 
@@ -40,10 +43,11 @@ func (l *listRequest) member() string {
 	return l.noun
 }
 
-// readObjects reads the objects of keys, and calls visit for each in order. It skips the keys that have been deleted or
-// have expired since they were listed. Each read counts against the caller's rate limit, as a line of a batch does.
-func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []string, visit func(key string, result *render.Result) error) error {
-	return l.renderer.ReadEach(ctx, keys, func(key string, result *render.Result) error {
+// visitObjects calls visit for each object on the page, in order. It skips the keys that have been deleted or have expired
+// since they were listed. Each object counts against the caller's rate limit, as a line of a batch does.
+func (g *Group) visitObjects(ctx context.Context, c *web.Context, p *page, visit objects.RowVisitor) error {
+	l := p.req
+	visitExisting := func(key string, result *render.Result) error {
 		if c.Charge(1); !result.Exists() {
 			return nil
 		}
@@ -54,6 +58,12 @@ func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []st
 			result.Key = web.EncodeSegment(key)
 		}
 		return visit(key, result)
+	}
+
+	return g.cfg.Lister.Rows(ctx, l.query, func(rows []scan.Row) error {
+		rows = rows[:p.take(len(rows), func(i int) string { return rows[i].Key })]
+		err := l.renderer.RenderRows(ctx, g.cfg.Lister, l.query, rows, visitExisting)
+		return cmp.Or(err, p.errIfFull())
 	})
 }
 

@@ -99,6 +99,21 @@ func readPage(t *testing.T, r *http.Response) (all resultPage) {
 	}
 }
 
+// readBrokenStream returns the body of a stream that must break off before its final boundary.
+func readBrokenStream(t *testing.T, a *API, path string) (body string) {
+	t.Helper()
+	w := httptest.NewRecorder()
+	defer func() {
+		body = w.Body.String()
+		if v := recover(); v != http.ErrAbortHandler || strings.HasSuffix(body, "--\r\n") {
+			t.Errorf("the stream %q has ended with the panic %v", body, v)
+		}
+	}()
+
+	a.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	return ""
+}
+
 func numberedKeys(n int) (keys []string) {
 	for i := range n {
 		keys = append(keys, fmt.Sprintf("k%04d", i))
@@ -182,8 +197,8 @@ func TestFailedQueryNeverLooksComplete(t *testing.T) {
 	}
 	hits = []index.Hit{{Key: "k"}}
 	WantResponse(t, Do(a, "GET", path, ""), 503, message+"\n")
-	if page := readPage(t, Do(a, "GET", path+"?stream=true", "")); len(page.Keys) != 1 || page.Error != message {
-		t.Errorf("the stream is %+v", page)
+	if body := readBrokenStream(t, a, path+"?stream=true"); !strings.Contains(body, `{"keys":["k"]}`) || !strings.Contains(body, message) {
+		t.Errorf("the stream is %q", body)
 	}
 
 	hits = slices.Repeat([]index.Hit{{Key: strings.Repeat("k", 1000)}}, 100)
@@ -220,8 +235,8 @@ func TestQueryTimeoutAndConcurrencyLimit(t *testing.T) {
 			t.Errorf("one query too many got %q", body)
 		}
 		queries.Wait()
-		if page := readPage(t, Do(a, "GET", path+"&stream=true", "")); page.Error != "timeout" || a.Router.ResponseBudget.Used() != 0 {
-			t.Errorf("the stream is %+v, and %d bytes are still reserved", page, a.Router.ResponseBudget.Used())
+		if body := readBrokenStream(t, a, path+"&stream=true"); !strings.Contains(body, `{"error":"timeout"}`) || a.Router.ResponseBudget.Used() != 0 {
+			t.Errorf("the stream is %q, and %d bytes are still reserved", body, a.Router.ResponseBudget.Used())
 		}
 	})
 }

@@ -34,7 +34,6 @@ type request struct {
 	returnTerms bool // the results show their terms
 	v1          bool
 	stream      bool
-	partial     bool
 	escaped     bool // percent-encode terms and keys
 	timeout     time.Duration
 	scope       coverage.Scope
@@ -142,9 +141,6 @@ func (q *request) parseParams(raw string) (problems []string) {
 			problems = append(problems, problem)
 		}
 	}
-	if q.partial {
-		q.Gaps = coverage.Gaps{}
-	}
 	q.returnTerms = q.returnTerms && q.isRange && !q.selectsKeys()
 	if q.Values && !q.stream && (q.Limit == 0 || q.Limit > buckets.MaxObjectsPerPage) {
 		q.Limit = buckets.MaxObjectsPerPage
@@ -182,7 +178,7 @@ func (q *request) setParam(param int, value string) string {
 	case paramValues:
 		return setBool(&q.Values, name, value)
 	case paramPartial:
-		return setBool(&q.partial, name, value)
+		return buckets.SetPartial(&q.Gaps, web.Optional[string]{Value: value, Set: true})
 	case paramScope:
 		return buckets.SetScope(&q.scope, web.Optional[string]{Value: value, Set: true})
 	case paramTermRegex:

@@ -37,8 +37,7 @@ type response struct {
 	buffer    []byte
 	isOpen    bool // a document has been started, and its list has not been closed
 	sentBytes int
-	sendErr   error               // the first write error, which stops the query
-	warning   buckets.ListWarning // for queries of $key and $bucket
+	sendErr   error // the first write error, which stops the query
 
 	hits  int      // including those whose objects have vanished
 	last  string   // the position of the last hit
@@ -54,7 +53,6 @@ func newResponse(c *web.Context, q *request) *response {
 }
 
 func (w *response) setHeaders() {
-	w.warning.SetHeader(w.c)
 	h := w.c.Header()
 	if !w.request.stream {
 		h["Content-Type"] = []string{"application/json"}
@@ -67,9 +65,13 @@ func (w *response) setHeaders() {
 // startDocument appends the start of a JSON object up to the value of its first member, in a new part if it is streamed.
 func (w *response) startDocument(member string) {
 	if w.request.stream {
-		w.buffer = append(append(append(w.buffer, "\r\n--"...), w.boundary...), "\r\nContent-Type: application/json\r\n\r\n"...)
+		w.startPart()
 	}
 	w.buffer = append(append(append(w.buffer, `{"`...), member...), `":`...)
+}
+
+func (w *response) startPart() {
+	w.buffer = append(append(append(w.buffer, "\r\n--"...), w.boundary...), "\r\nContent-Type: application/json\r\n\r\n"...)
 }
 
 // startElement appends a comma, or the start of a document and of its list.
@@ -88,9 +90,9 @@ func (w *response) startElement() {
 	w.buffer, w.isOpen = append(w.buffer, '['), true
 }
 
-// closeList ends the list of the current document, and delivers any warning.
+// closeList ends the list of the current document.
 func (w *response) closeList() {
-	w.buffer = w.warning.Deliver(w.c, append(w.buffer, ']'), w.sentBytes > 0)
+	w.buffer = append(w.buffer, ']')
 	w.isOpen = false
 }
 
@@ -232,30 +234,17 @@ func (w *response) finish(err error) *web.Error {
 	return nil
 }
 
-// appendGaps appends the gaps of a partial query, of which there is at least one, as a JSON array.
-func (w *response) appendGaps() {
-	separator := '['
-	for _, p := range w.request.Gaps.Partitions() {
-		w.buffer = fmt.Appendf(w.buffer, `%c{"partition":%d,"reason":`, separator, p)
-		w.appendString(w.request.Gaps[p].Reason(), false)
-		w.buffer = append(w.buffer, '}')
-		separator = ','
-	}
-	w.buffer = append(w.buffer, ']')
-}
-
-// finishStream sends the remaining results, the gaps, the continuation or the failure, and the final boundary.
+// finishStream sends the remaining results, the gaps, and the continuation or the failure. Only a stream
+// without a failure gets its final boundary.
 func (w *response) finishStream(continuation string, failure *web.Error) {
-	warningNeedsPart := w.warning.IsPending() && w.sentBytes > 0 && !w.isOpen
-	if warningNeedsPart {
-		w.startElement()
-	}
 	if w.endBatch() != nil {
 		return // The client has disconnected.
 	}
 	if len(w.request.Gaps) > 0 {
-		w.startDocument("gaps")
-		w.appendGaps()
+		w.startPart()
+		start := len(w.buffer)
+		w.buffer = escapeToASCII(buckets.AppendGaps(w.buffer, w.request.Gaps), start)
+		w.buffer[start] = '{' // The gaps are the only member, so no comma precedes them.
 		w.buffer = w.send(append(w.buffer, '}'))
 	}
 	member, text := "continuation", continuation
@@ -269,6 +258,11 @@ func (w *response) finishStream(continuation string, failure *web.Error) {
 			w.buffer = append(w.buffer, `,"code":"`+failure.StableCode()+`"`...)
 		}
 		w.buffer = w.send(append(w.buffer, '}'))
+	}
+	if failure != nil { // Several of Riak's clients ignore an error part, but notice a stream that breaks off.
+		w.startPart()
+		w.send(w.buffer)
+		w.c.Abort(http.StatusServiceUnavailable)
 	}
 	w.send(append(w.buffer, "\r\n--"+w.boundary+"--\r\n"...))
 }
@@ -284,10 +278,7 @@ func (w *response) finishDocument(continuation string, failure *web.Error) {
 		w.startElement()
 	}
 	w.closeList()
-	if len(w.request.Gaps) > 0 {
-		w.buffer = append(w.buffer, `,"gaps":`...)
-		w.appendGaps()
-	}
+	w.buffer = buckets.AppendGaps(w.buffer, w.request.Gaps)
 	if continuation != "" {
 		w.buffer = append(w.buffer, `,"continuation":"`+continuation+`"`...)
 	}

@@ -8,11 +8,8 @@
 //
 // # Guarantees
 //
-//   - A page contains each object in its range that a write quorum acknowledged before the request,
-//     or a later version of that object. Like package scan, it merges the owners and the hints of
-//     all members that respond. If they do not cover the partition (see package coverage), the request
-//     fails. With [Query.Partial], it returns a page that reports the gap instead.
-//     If the other members are enough for a write quorum, the page says that it may miss writes.
+//   - A page keeps the law of package scan, or its header says what it may lack. The request must allow
+//     that with [Query.MayMissWrites] or [Query.Partial].
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go). That also
 //     holds for a backup from the other side of a split (history.go). A partition that has lost all its

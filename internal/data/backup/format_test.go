@@ -11,16 +11,6 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 // jsonFormats pins the encodings that other releases read and write.
 var jsonFormats = []formattest.Case{
 	{
-		Name: "replica state response",
-		Value: replicaState{
-			Refusal: "unfit", HintOwners: []string{"hinted"}, RootHashes: map[int]uint64{1: 2},
-			DataLoss: "loss",
-		},
-		JSON: `{
-				"unfit": "unfit", "hinted": ["hinted"], "sums": {"1": 2}, "loss": "loss"
-			}`,
-	},
-	{
 		Name: "restore report",
 		Value: Report{
 			Foreign: true, Diverged: true, MissesDeletes: true, Counts: map[Outcome]int64{Deleted: 1},

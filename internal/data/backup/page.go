@@ -4,17 +4,17 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"cartwheel/internal/base/stabletext"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/ring"
-	"cartwheel/vclock"
 )
 
 // Query selects one page of a backup.
@@ -26,10 +26,9 @@ type Query struct {
 	// Partial makes Page return the readable objects and a gap, instead of an error, if too few
 	// owners can be read or the cluster has reported data loss.
 	Partial bool
-	// Strict makes Page fail instead of returning a page with Header.MayMissWrites.
-	Strict bool
-	// Warn, if not nil, receives a sentence for the client if the page has Header.MayMissWrites.
-	Warn func(sentence string)
+	// MayMissWrites makes Page set Header.MayMissWrites instead of failing, if the members that
+	// cannot be read are enough for a write quorum.
+	MayMissWrites bool
 }
 
 // Begin returns an archive without objects, whose header describes a backup that starts now. bucket
@@ -104,66 +103,100 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	if int(q.Partition) >= v.Ring.Partitions() {
 		return nil, fmt.Errorf("%w: the partition must be between 0 and %d", ErrRequest, v.Ring.Partitions()-1)
 	}
-	nVals := v.Levels
-	if q.Bucket != "" {
-		nVals = []int{v.N(q.Bucket)}
-	}
+
 	// Read the reap epoch before the objects, because a value may be deleted and reaped between
 	// being read and the end of this request.
-	reapEpoch := s.cfg.ReapEpoch(q.Partition)
-	sv := s.surveyPartition(ctx, v, q.Partition, q.Bucket)
-	loss := sv.checkDataLoss()
-	if loss != nil && !q.Partial {
-		return nil, loss
-	}
-	scan := peerRequest{partition: q.Partition, bucket: q.Bucket, after: q.After}
-	hints := s.readHints(ctx, sv, scan)
-	s.refreshRootHashes(ctx, sv, slices.MaxFunc(nVals, coverage.ByReplicas(v.Ring)))
-	for { // Each retry excludes at least one member.
-		members, hashes, shortfall := sv.chooseSources(nVals)
-		if shortfall != "" && q.Bucket == "" { // The buckets of benchmarks are not worth a failure.
-			nVals = levelsOf(s.cfg.Properties.Set().InUse())
-			members, hashes, shortfall = sv.chooseSources(nVals)
-		}
+	page := pageRead{Query: q, reapEpoch: s.cfg.ReapEpoch(q.Partition)}
+	page.header = archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket), Removed: removedMembers(v.Ring)}
 
-		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket), Removed: removedMembers(v.Ring)}
-		if shortfall != "" {
-			// If the request has timed out, do not report a gap, because the owners may be readable
-			// on the next attempt.
-			if !q.Partial || ctx.Err() != nil {
-				return nil, sv.tooFewOwnersError(shortfall)
-			}
-			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "too few owners could be read for buckets with " + shortfall}}
-		} else if loss != nil {
-			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had a data loss report that was not acknowledged"}}
-		}
-		h.MayMissWrites = shortfall == "" && sv.mayMissWrites(s.cfg.Properties.Set())
-		if h.MayMissWrites && q.Strict {
-			return nil, errMayMissWrites
-		}
-		// The root hashes do not cover hints, so a page with hints has no digest.
-		if len(hashes) == len(nVals) && len(hints) == 0 && loss == nil {
-			// The digest includes the reap epoch, because the hashes return to their old values
-			// once a new key has been deleted and reaped.
-			sum := sha256.Sum256(stabletext.Format("%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reapEpoch, nVals, hashes))
-			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {
-				return q.encodePage(h)
-			}
-		}
-		pages, errs := callMembers(ctx, s, v, members, scanEndpoint, scan, decodeScanResult)
-		if sv.excludeFailed(errs) {
-			continue
-		}
-		batch, next := mergePages(append(pages, hints...))
-		if h.Next = []byte(next); len(batch.Entries) == 0 {
-			return q.encodePage(h)
-		}
-		block, err := s.codec.Pack(&batch, reapEpoch)
-		if err != nil {
-			return nil, err
-		}
-		return q.encodePage(h, block)
+	records, next, err := page.read(ctx, s.cfg.Ranges, nil)
+	if err == nil && !page.gaps.AreCovered() && q.Bucket == "" { // The buckets of benchmarks are not worth a failure.
+		records, next, err = page.read(ctx, s.cfg.Ranges, levelsOf(s.cfg.Properties.Set().InUse()))
 	}
+	if err != nil {
+		return nil, err
+	}
+	if err := page.reportGaps(); err != nil {
+		return nil, err
+	}
+
+	batch, next := fillBatch(records, next)
+	if page.header.Next = []byte(next); len(batch.Entries) == 0 {
+		return archive.Encode(page.header)
+	}
+
+	block, err := s.codec.Pack(&batch, page.reapEpoch)
+	if err != nil {
+		return nil, err
+	}
+	return archive.Encode(page.header, block)
+}
+
+// pageRead is one call of Page.
+type pageRead struct {
+	Query
+	reapEpoch uint64
+	header    archive.Header
+	gaps      coverage.Gaps
+	dataLoss  string
+}
+
+// read reads the records of the page from the owners for the n_vals, or for all n_vals if that is nil.
+func (p *pageRead) read(ctx context.Context, ranges Ranges, nVals []int) (records []scan.Record, next string, err error) {
+	var bucket ring.Key
+	if p.Bucket != "" {
+		if bucket, err = ring.ParseName(p.Bucket); err != nil {
+			return nil, "", fmt.Errorf("%w: %w", ErrRequest, err)
+		}
+	}
+
+	p.gaps = coverage.Gaps{}
+	return ranges.Records(ctx, scan.RecordQuery{
+		Partition: p.Partition, Type: bucket.Type, Bucket: bucket.Bucket, After: p.After, Limit: archive.MaxEntries,
+		NVals: nVals, Gaps: p.gaps, IsWanted: p.noteState,
+	})
+}
+
+// noteState sets the page's digest, and reports whether the page needs its objects.
+func (p *pageRead) noteState(state scan.PartitionState) (isWanted bool) {
+	p.dataLoss = state.DataLoss
+	p.header.Digest = ""
+
+	if state.Hashes != nil && state.DataLoss == "" {
+		// The digest includes the reap epoch, because the hashes return to their old values
+		// once a new key has been deleted and reaped.
+		sum := sha256.Sum256(stabletext.Format("%s %d %q %d %v %v", p.header.Cluster, p.Partition, p.Bucket, p.reapEpoch, state.NVals, state.Hashes))
+		p.header.Digest = hex.EncodeToString(sum[:16])
+	}
+
+	isUnchanged := p.header.Digest != "" && p.header.Digest == p.Unless
+	mustFail := !p.Partial && (state.DataLoss != "" || !p.gaps.AreCovered())
+	return !isUnchanged && !mustFail
+}
+
+var errMayMissWrites = errors.New("the members that could not be read are enough for a write quorum, so the backup could miss " +
+	`acknowledged writes; run "cartwheel status" to find these members`)
+
+// reportGaps records in the header what the page may lack, or returns an error if the query does not accept that.
+func (p *pageRead) reportGaps() error {
+	gap, hasGap := p.gaps[p.Partition]
+	lacksOwners := hasGap && !gap.IsCovered()
+	p.header.MayMissWrites = hasGap && !lacksOwners
+
+	switch {
+	case p.dataLoss != "" && !p.Partial:
+		return fmt.Errorf(`%w: %s; keep the older backups, and run "cartwheel data-loss" for the next steps`, ErrDataLoss, p.dataLoss)
+	case lacksOwners && !p.Partial:
+		return fmt.Errorf("too few owners of partition %d can be read: %s", p.Partition, gap.Reason())
+	case p.header.MayMissWrites && !p.MayMissWrites:
+		return errMayMissWrites
+	case lacksOwners:
+		p.header.Digest = ""
+		p.header.Gaps = []archive.Gap{{Partition: int(p.Partition), Reason: "too few owners could be read: " + gap.Reason()}}
+	case p.dataLoss != "":
+		p.header.Gaps = []archive.Gap{{Partition: int(p.Partition), Reason: "the cluster had a data loss report that was not acknowledged"}}
+	}
+	return nil
 }
 
 // levelsOf returns the distinct n_vals of the properties, in ascending order.
@@ -175,37 +208,16 @@ func levelsOf(all []props.Properties) (nVals []int) {
 	return slices.Compact(nVals)
 }
 
-// encodePage returns the response to the query, and warns if that page may miss writes.
-func (q Query) encodePage(h archive.Header, blocks ...archive.Block) ([]byte, error) {
-	if h.MayMissWrites && q.Warn != nil {
-		q.Warn(coverage.MissedWritesWarning)
-	}
-	return archive.Encode(h, blocks...)
-}
-
-// mergePages merges the scan results of several members into one batch, up to the last name that
-// all of them have reached. next is the name after which the following page starts, or "" at the
-// end of the partition.
-func mergePages(pages []scanResult) (batch archive.Batch, next string) {
-	var all []archive.Entry
-	for _, p := range pages {
-		all = append(all, p.entries...)
-		if p.next != "" && (next == "" || p.next < next) {
-			next = p.next
-		}
-	}
-	slices.SortFunc(all, func(a, b archive.Entry) int { return strings.Compare(a.Name, b.Name) })
-	for len(all) > 0 && (next == "" || all[0].Name <= next) {
-		e := all[0]
-		for all = all[1:]; len(all) > 0 && all[0].Name == e.Name; all = all[1:] {
-			e.Object, _ = vclock.MergeOrLater(e.Object, all[0].Object)
-		}
-		if isPlaceholder(e.Object) {
+// fillBatch returns as many records as fit into a block, and the name after which the following page
+// starts. end is that name if all records fit.
+func fillBatch(records []scan.Record, end string) (batch archive.Batch, next string) {
+	for _, r := range records {
+		if isPlaceholder(r.Object) {
 			continue
 		}
-		if batch.Add(e); batch.Full() {
-			return batch, e.Name
+		if batch.Add(archive.Entry(r)); batch.Full() {
+			return batch, r.Name
 		}
 	}
-	return batch, next
+	return batch, end
 }

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/model/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -67,7 +68,7 @@ func (r *pageRestore) prepareRegisters(ctx context.Context, v *cluster.View, ent
 		t, listed := consistentTypeOf(v.Ring, e.Name)
 		if !register.Is(e.Object) {
 			if listed {
-				return fmt.Errorf("%w: %s is an ordinary object in the backup, but its bucket type is consistent in this cluster", ErrRequest, PathOf(e.Name))
+				return fmt.Errorf("%w: %s is an ordinary object in the backup, but its bucket type is consistent in this cluster", ErrRequest, scan.PathOf(e.Name))
 			}
 			continue
 		}
@@ -75,14 +76,14 @@ func (r *pageRestore) prepareRegisters(ctx context.Context, v *cluster.View, ent
 		round := register.Ballot(saved.Version).Round()
 		switch {
 		case err != nil:
-			return fmt.Errorf("%w: %s: %w", ErrRequest, PathOf(e.Name), err)
+			return fmt.Errorf("%w: %s: %w", ErrRequest, scan.PathOf(e.Name), err)
 		case round > maxSavedRound:
-			return fmt.Errorf("%w: %s has the version %d, which is too high", ErrRequest, PathOf(e.Name), saved.Version)
+			return fmt.Errorf("%w: %s has the version %d, which is too high", ErrRequest, scan.PathOf(e.Name), saved.Version)
 		case r.DryRun: // A dry run does not create the type.
 			continue
 		case !t.Open: // This node may not have received the ring with the restored type yet.
 			return fmt.Errorf(`%s is a linearizable key in the backup, but its bucket type is not consistent in this cluster; `+
-				`create the type with "cartwheel type create --consistent"`, PathOf(e.Name))
+				`create the type with "cartwheel type create --consistent"`, scan.PathOf(e.Name))
 		}
 		highest, quorums = max(highest, round), append(quorums, quorumOf(v.Ring, v.Ring.Partition(e.Name), t.N))
 	}
@@ -218,7 +219,7 @@ func (r *pageRestore) restoreRegisters(ctx context.Context, policy *restorePolic
 	writing.Wait()
 	for i, key := range keys {
 		if errs[i] != nil {
-			return 0, fmt.Errorf("restore %s: %w", PathOf(key.Name), errs[i])
+			return 0, fmt.Errorf("restore %s: %w", scan.PathOf(key.Name), errs[i])
 		}
 		r.report.addOutcome(key.Name, outcomes[i])
 		if !r.DryRun && (outcomes[i] == Restored || outcomes[i] == Revived || outcomes[i] == Expired) {

@@ -2,21 +2,32 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
 
+// readableOwners are the owners of a partition that one step of a restore can read.
+type readableOwners struct {
+	coverage.Cover
+	view      *cluster.View
+	partition uint16
+}
+
 // fetchRange is like fetchReplicas for any number of entries. It continues beyond the first fetch
 // only while the owners have none of the keys, which isEmpty reports.
 func (r *pageRestore) fetchRange(
-	ctx context.Context, sv *survey, n int, entries []archive.Entry,
+	ctx context.Context, owners *readableOwners, entries []archive.Entry,
 ) (replicas [][]vclock.Object, count int, isEmpty bool, err error) {
 	fetchFrom := func(start int) ([][]vclock.Object, int, error) {
 		end := min(start+archive.MaxEntries, len(entries))
-		return r.fetchReplicas(ctx, sv, n, entries[start:end])
+		return r.fetchReplicas(ctx, owners, entries[start:end])
 	}
 
 	replicas, count, err = fetchFrom(0)
@@ -51,13 +62,13 @@ func areAllMissing(replicas [][]vclock.Object) bool {
 }
 
 // fetchReplicas fetches the entries' current objects from all readable owners. It excludes owners
-// that fail from sv, and returns an error if too few remain. replicas is indexed by member, and is
+// that fail, and returns an error if too few remain. replicas is indexed by member, and is
 // nil for members that were not read. Responses are limited in size, so only the first count
 // entries have been fetched from every owner.
 func (r *pageRestore) fetchReplicas(
-	ctx context.Context, sv *survey, n int, entries []archive.Entry,
+	ctx context.Context, owners *readableOwners, entries []archive.Entry,
 ) (replicas [][]vclock.Object, count int, err error) {
-	q := peerRequest{partition: sv.partition}
+	q := peerRequest{ringVersion: owners.view.Ring.Version(), placement: owners.view.Placement, partition: owners.partition}
 	for _, e := range entries {
 		version := objectVersion{e.Name, e.Object.Digest()}
 		if register.Is(e.Object) { // Two histories can use one ballot, and so one digest, for different states.
@@ -65,20 +76,40 @@ func (r *pageRestore) fetchReplicas(
 		}
 		q.versions = append(q.versions, version)
 	}
-	decode := func(b []byte) ([]vclock.Object, error) { return decodeFetchResponse(b, entries) }
-	for { // Each retry excludes at least one member.
-		owners, shortfall := sv.readableOwners(n)
-		if shortfall != "" {
-			return nil, 0, sv.tooFewOwnersError(shortfall)
+
+	for { // Each repetition excludes at least one member.
+		if !owners.IsCovered() {
+			return nil, 0, fmt.Errorf("too few owners of partition %d can be read: %s", owners.partition, owners.Reason())
 		}
-		replicas, errs := callMembers(ctx, r.Service, sv.view, owners, fetchEndpoint, q, decode)
-		if sv.excludeFailed(errs) {
-			continue
+
+		asked := owners.Readable
+		replicas, count = make([][]vclock.Object, len(owners.view.Alive)), len(entries)
+		for i, result := range r.askOwners(ctx, owners.view, asked, q.encode(), entries) {
+			m := asked[i]
+			if result.Err != nil {
+				owners.Cover = owners.Without(m, fmt.Sprintf("member %s: %v", owners.view.Ring.Members()[m].Name, result.Err))
+			}
+			replicas[m], count = result.Response, min(count, len(result.Response))
 		}
-		count = len(entries)
-		for _, m := range owners {
-			count = min(count, len(replicas[m]))
+
+		if len(owners.Readable) == len(asked) {
+			return replicas, count, nil
 		}
-		return replicas, count, nil
 	}
+}
+
+// askOwners sends a fetch request to the owners, and decodes their responses in parallel.
+func (r *pageRestore) askOwners(ctx context.Context, v *cluster.View, owners []int, request []byte, entries []archive.Entry) []rpc.Result[[]vclock.Object] {
+	uuids := make([]string, len(owners))
+	for i, m := range owners {
+		uuids[i] = v.UUID(m)
+	}
+
+	return rpc.FanOut(ctx, uuids, 0, func(ctx context.Context, member string) ([]vclock.Object, error) {
+		response, err := fetchEndpoint.Call(ctx, rpc.LimitEachCall(r.cfg.Call, readTimeout), member, request)
+		if err != nil {
+			return nil, err
+		}
+		return decodeFetchResponse(response, entries)
+	})
 }

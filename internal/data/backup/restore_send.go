@@ -13,6 +13,8 @@ import (
 	"cartwheel/ring"
 )
 
+var errDown = errors.New("the node is down")
+
 // A delivery holds the objects that one step of a restore sends. Its slices are indexed by member.
 type delivery struct {
 	items     [][]cluster.Item
@@ -21,12 +23,12 @@ type delivery struct {
 }
 
 // storeItems prepares the items' buckets, and sends each member its items.
-func (r *pageRestore) storeItems(ctx context.Context, sv *survey, n int, d *delivery) error {
+func (r *pageRestore) storeItems(ctx context.Context, v *cluster.View, p uint16, n int, d *delivery) error {
 	if err := r.allowLifetimes(ctx, d.items); err != nil {
 		return err
 	}
 
-	sendErr := r.sendToOwners(ctx, sv, n, d)
+	sendErr := r.sendToOwners(ctx, v, p, n, d)
 
 	// A bucket may have got a ttl while it was still empty and the items were in flight.
 	return errors.Join(sendErr, r.allowLifetimes(ctx, d.items))
@@ -35,8 +37,7 @@ func (r *pageRestore) storeItems(ctx context.Context, sv *survey, n int, d *deli
 // sendToOwners sends each member its items, and marks each member that misses them for repair by
 // anti-entropy. It fails unless a majority of each of the quorumGroups has stored them. It also fails
 // if the ring or an n_val has changed meanwhile.
-func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, d *delivery) error {
-	v, p := sv.view, sv.partition
+func (r *pageRestore) sendToOwners(ctx context.Context, v *cluster.View, p uint16, n int, d *delivery) error {
 	errs := make([]error, len(d.items))
 	var sending sync.WaitGroup
 	for m, list := range d.items {

@@ -75,7 +75,7 @@ func (o *fakeOwners) restoreItem(t *testing.T, before, after *cluster.View, n in
 
 	members := len(before.Alive)
 	d := &delivery{items: slices.Repeat([][]cluster.Item{{{Name: "k"}}}, members), isSorted: true, wasSorted: make([]bool, members)}
-	err := r.sendToOwners(t.Context(), &survey{view: before}, n, d)
+	err := r.sendToOwners(t.Context(), before, 0, n, d)
 
 	slices.Sort(o.missed)
 	return err

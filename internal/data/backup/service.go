@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/model/crdt"
 	"cartwheel/vclock"
 )
@@ -32,6 +33,12 @@ type Visitor = func(name string, o vclock.Object, err error) bool
 type Store interface {
 	Get(partition uint16, name string) (vclock.Object, error)
 	Scan(partition uint16, after string, started func(), visit Visitor) error
+}
+
+// Ranges reads from the whole cluster. *scan.Coordinator implements it.
+type Ranges interface {
+	Records(context.Context, scan.RecordQuery) (page []scan.Record, next string, err error)
+	Owners(ctx context.Context, v *cluster.View, partition uint16, name string, nVal int, countsHints bool) coverage.Cover
 }
 
 // Properties gives access to the properties of buckets and bucket types.
@@ -60,20 +67,13 @@ type Config struct {
 
 	View         func() *cluster.View // returns nil before the ring is known
 	Call         cluster.Call         // calls [Service.Serve] on any member, including this node
+	Ranges       Ranges
 	Store        Store
 	Properties   Properties
 	Linearizable Linearizable
 
-	// RootHash returns the root hash of the local Merkle tree for a partition and an n_val, if it
-	// is known.
-	RootHash func(partition uint16, n int) (sum uint64, ok bool)
 	// IsUnavailable reports whether the local replica of a partition is recovering or stale.
 	IsUnavailable func(partition uint16) bool
-	// HintOwners returns the UUIDs of the owners for which this node stores hints in a partition.
-	HintOwners func(partition uint16) ([]string, error)
-	// ScanHints visits the hints of a partition that this node stores for an owner, starting after a
-	// name. It returns an error if the hints must not be served.
-	ScanHints func(owner string, partition uint16, after string, visit Visitor) error
 
 	// Throttled and Unthrottled send objects to any member, including this node. Only Throttled
 	// lets the receiver slow the sender down.
@@ -90,8 +90,6 @@ type Config struct {
 	// it.
 	Missed func(member string, partition uint16)
 
-	// DataLoss describes data loss that no operator has acknowledged, or returns "".
-	DataLoss func() string
 	// IsEmptied reports whether all replicas of a partition and an n_val have been lost, and no
 	// tombstone has been reaped since.
 	IsEmptied func(partition uint16, n int, reapEpoch uint64) bool
@@ -111,7 +109,7 @@ const (
 	// maxConcurrentPages limits the concurrent calls of Page, and separately those of Restore.
 	// Further requests wait.
 	maxConcurrentPages = 8
-	// readTimeout is how long a member may take to respond to a scan or fetch. After that, the
+	// readTimeout is how long a member may take to respond to a fetch. After that, the
 	// other owners are used. Large responses extend this time.
 	readTimeout = 15 * time.Second
 )
@@ -168,28 +166,3 @@ func (t semaphore) acquire(ctx context.Context) error {
 }
 
 func (t semaphore) release() { <-t }
-
-// callMembers sends one request to the given members in parallel. The responses and errors are
-// indexed like the members of the ring.
-func callMembers[T any](ctx context.Context, s *Service, v *cluster.View, members []int, endpoint rpc.RawEndpoint, q peerRequest,
-	decode func([]byte) (T, error),
-) ([]T, []error) {
-	q.ringVersion, q.placement = v.Ring.Version(), v.Placement
-	uuids := make([]string, len(members))
-	for i, m := range members {
-		uuids[i] = v.UUID(m)
-	}
-	// The codec decodes the responses in parallel, which matters because each can hold a whole page
-	// of objects.
-	typed := rpc.Endpoint[[]byte, T]{Kind: endpoint.Kind, Request: endpoint.Request, Response: rpc.Codec[T]{Decode: decode}}
-	timeout := readTimeout
-	if endpoint.Kind == cluster.KindBackupState {
-		timeout = stateTimeout
-	}
-
-	responses, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
-	for i, r := range typed.Broadcast(ctx, rpc.LimitEachCall(s.cfg.Call, timeout), uuids, 0, q.encode()) {
-		responses[members[i]], errs[members[i]] = r.Response, r.Err
-	}
-	return responses, errs
-}

@@ -1,4 +1,4 @@
-// Package coverage decides which replicas of a partition a list, a backup or an index query must read. It does no I/O.
+// Package coverage decides which replicas of a partition a range read must read. It does no I/O.
 //
 // A write has one slot for each owner, and is acknowledged when a majority of the slots are filled. A slot is filled by
 // its owner, or by a fallback node that stores a hint. Any half of the slots, rounded up, overlaps that majority. An owner
@@ -7,9 +7,9 @@
 // A local write (local_quorum) fills only a majority of one zone's slots, so [OfZones] applies the same rule to each zone.
 // A local scan (see [Scope]) applies the rule to the owners in its own zone only.
 //
-// No rule can find the hints on unreachable members. Any member can be a fallback node, so two members behind a network
-// partition can acknowledge a write to any key. [Cover.IsCovered] accepts this risk, and [Cover.Choose] reports it.
-// Lists and backups accept it too, but warn if [Reading.MayMissWrites].
+// [Cover.IsCovered] is not enough, because a bucket may need less than a majority, and because nobody can find the hints on
+// unreachable members. Any member can be a fallback node, so two members behind a network partition can acknowledge a write
+// to any key. [Reading.MayMissWrites] reports those cases.
 //
 // Callers must look for hints before they read the owners or their hashes. A fallback node drops a hint only after the
 // owner has stored it, so a write that has left the hints is in every later read. In the opposite order, both could miss it.
@@ -57,46 +57,7 @@ func remove(members []int, member int) []int {
 
 // IsCovered reports whether enough owners count.
 func (c Cover) IsCovered() bool {
-	_, isCertain := c.Choose(0)
-	return isCertain
-}
-
-// Choose returns the fewest leading owners that have every acknowledged write. If no owners are certain to have them, it
-// returns all readable owners. otherHints is the number of further slots that hints may have filled: one for each
-// unreachable member that is not an owner, and one for each former owner with unread hints. zonedHints has the zones
-// of further such members. They count for the local writes of their own zone only, provided that this zone has owners.
-func (c Cover) Choose(otherHints int, zonedHints ...string) (owners []int, isCertain bool) {
-	needed := c.Required + otherHints + len(zonedHints)
-	if needed > len(c.counted) {
-		return c.Readable, false
-	}
-	if len(c.zones) == 0 {
-		return c.counted[:needed], true
-	}
-	var forZones []int
-	for _, z := range c.zones {
-		hints := otherHints
-		for _, name := range zonedHints {
-			if name == z.name || !slices.ContainsFunc(c.zones, func(o zone) bool { return o.name == name }) {
-				hints++
-			}
-		}
-		chosen, ok := z.choose(c.counted, hints)
-		if !ok {
-			return c.Readable, false
-		}
-		forZones = append(forZones, chosen...)
-	}
-	further := needed - len(forZones)
-	for _, m := range c.counted {
-		if slices.Contains(forZones, m) {
-			owners = append(owners, m)
-		} else if further > 0 {
-			owners = append(owners, m)
-			further--
-		}
-	}
-	return owners, true
+	return len(c.counted) >= c.Required && !slices.ContainsFunc(c.zones, c.lacksZone)
 }
 
 // HasZones reports whether Required owners may be too few, because each zone must be covered.
@@ -106,7 +67,7 @@ func (c Cover) HasZones() bool { return len(c.zones) > 0 }
 func (c Cover) reasons() []string {
 	reasons := slices.Clone(c.Problems)
 	for _, z := range c.zones {
-		if _, ok := z.choose(c.counted, 0); !ok {
+		if c.lacksZone(z) {
 			reasons = append(reasons, "a local write may exist only in zone "+z.name)
 		}
 	}
@@ -118,6 +79,24 @@ func (c Cover) Reason() string { return strings.Join(slices.Sorted(slices.Values
 
 // Gaps holds the partitions in which a result may lack acknowledged writes.
 type Gaps map[uint16]Cover
+
+// Add records a gap, unless the partition already has a worse one.
+func (g Gaps) Add(partition uint16, gap Cover) {
+	if known, isKnown := g[partition]; !isKnown || known.IsCovered() {
+		g[partition] = gap
+	}
+}
+
+// AreCovered reports whether each partition still had half of its owners. The result then lacks only
+// writes that relied on fallback nodes or on a lower quorum.
+func (g Gaps) AreCovered() bool {
+	for _, gap := range g {
+		if !gap.IsCovered() {
+			return false
+		}
+	}
+	return true
+}
 
 // Partitions returns the partitions in ascending order.
 func (g Gaps) Partitions() []uint16 { return slices.Sorted(maps.Keys(g)) }

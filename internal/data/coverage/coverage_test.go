@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"math/bits"
 	"math/rand/v2"
-	"slices"
 	"testing"
+
+	"cartwheel/internal/data/props"
 )
 
 type ownerState int
@@ -33,8 +34,9 @@ func canMiss(states []ownerState, read []int, otherHints int) bool {
 	return false
 }
 
-// The rule must be safe, and must neither refuse a partition nor read an owner without need.
+// The rule must be safe, and must not refuse a partition without need.
 func TestCoverEqualsNaiveModel(t *testing.T) {
+	r := newUnreadRing(t)
 	for seed := range uint64(5000) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		owners, otherHints := random.Perm(1+random.IntN(7)), random.IntN(3)
@@ -52,17 +54,30 @@ func TestCoverEqualsNaiveModel(t *testing.T) {
 			}
 			readable = append(readable, m)
 		}
-		chosen, isCertain := cover.Choose(otherHints)
-		for claim, holds := range map[string]bool{
-			"IsCovered equals the model":         cover.IsCovered() == !canMiss(states, readable, 0),
-			"isCertain equals the model":         isCertain == !canMiss(states, readable, otherHints),
-			"a certain choice misses nothing":    !isCertain || !canMiss(states, chosen, otherHints),
-			"a certain choice is minimal":        !isCertain || canMiss(states, chosen[1:], otherHints),
-			"any other choice reads every owner": isCertain || slices.Equal(chosen, readable),
-		} {
-			if !holds {
-				t.Fatalf("seed %d violates %q: states %v, %d other hints, chosen %v", seed, claim, states, otherHints, chosen)
+		if cover.IsCovered() == canMiss(states, readable, 0) {
+			t.Fatalf("seed %d: IsCovered is %v for the states %v", seed, cover.IsCovered(), states)
+		}
+
+		reading := Reading{Ring: r, Owners: owners, Read: readable}
+		for m, state := range states {
+			if state == hinted || state == unreadable && random.IntN(2) == 0 {
+				reading.UnreadHintsFor = append(reading.UnreadHintsFor, r.Members()[m].UUID)
 			}
+		}
+		for i := range otherHints {
+			switch other := 7 + i; random.IntN(3) {
+			case 0:
+				reading.Unreachable = append(reading.Unreachable, other)
+			case 1:
+				reading.UnreadHintsFor = append(reading.UnreadHintsFor, r.Members()[other].UUID)
+			default:
+				reading.UnreadHintsFor = append(reading.UnreadHintsFor, fmt.Sprint("removed-", i))
+			}
+		}
+
+		bucket := props.Properties{W: props.Majority, RW: props.Majority, DW: 1, SloppyQuorum: true}
+		if got := reading.MayMissWrites(bucket); got != canMiss(states, readable, otherHints) {
+			t.Fatalf("seed %d: MayMissWrites is %v for the states %v and %d other hints", seed, got, states, otherHints)
 		}
 	}
 }

@@ -7,18 +7,27 @@ import (
 	"cartwheel/ring"
 )
 
-// MissedWritesWarning accompanies a result for which [Reading.MayMissWrites] is true. The commands recognize it by its text,
-// also from nodes of another release, so the text must not change.
-const MissedWritesWarning = "The members that could not be read are enough for a write quorum, so this request can miss writes and deletes " +
-	`that only they have; repeat it when "cartwheel status" shows a healthy cluster.`
-
-// Reading describes what a scan has read of one partition. Members are indices in the ring.
+// Reading describes what a range read has read of one partition. Members are indices in the ring.
 type Reading struct {
-	Ring        *ring.Ring
-	Zone        string // the zone of a local scan, or ""
-	Owners      []int  // the result of Ring.ReadOwners
-	Read        []int  // the owners whose records are in the result
-	UnreadHints []int  // the members that have not reported their hints, or have failed to send them
+	Ring           *ring.Ring
+	Zone           string   // the zone of a local read, or ""
+	Owners         []int    // the result of Ring.ReadOwners
+	Read           []int    // the owners whose records are in the result
+	Unreachable    []int    // the members that have not reported their hints
+	UnreadHintsFor []string // the UUIDs of the current or former owners for which reported hints are unread
+}
+
+// Explain adds the reasons of MayMissWrites to the cover of the owners that were read.
+func (r Reading) Explain(c Cover) Cover {
+	c.Problems = slices.Clip(c.Problems)
+	for _, m := range r.Unreachable {
+		if !slices.Contains(r.Owners, m) {
+			c.Problems = append(c.Problems, "member "+r.Ring.Members()[m].Name+" is unreachable, and may store hints")
+		}
+	}
+
+	c.Problems = append(c.Problems, "the members and hints that cannot be read are enough for a write quorum")
+	return c
 }
 
 // MayMissWrites reports whether the members that were not read could have acknowledged a write among
@@ -51,7 +60,7 @@ func (r Reading) MayMissWrites(bucket props.Properties) bool {
 	return r.hasUnreadQuorum(bucket, "")
 }
 
-// hasUnreadQuorum reports whether the unread members of a zone are enough for a write that counts
+// hasUnreadQuorum reports whether the unread copies in a zone are enough for a write that counts
 // only this zone. The zone "" stands for all zones.
 func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	members := r.Ring.Members()
@@ -63,7 +72,25 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 		return false
 	}
 
-	for _, m := range InZone(r.Ring, r.UnreadHints, zone) {
+	if !HintsStayInZone(r.Ring) {
+		zone = ""
+	}
+
+	// The hints for an owner fill only that owner's slot, however many members store them.
+	hintedSlots, hasHints := 0, false
+	for _, uuid := range r.UnreadHintsFor {
+		m, isMember := r.Ring.Index(uuid)
+		if isMember && zone != "" && ZoneOf(r.Ring, m) != zone {
+			continue
+		}
+
+		hasHints = true
+		if !isMember || !slices.Contains(unread, m) {
+			hintedSlots++
+		}
+	}
+
+	for _, m := range InZone(r.Ring, r.Unreachable, zone) {
 		isFallback := !slices.Contains(r.Owners, m) && members[m].Status != ring.StatusJoining
 		if isFallback {
 			unread = append(unread, m)
@@ -71,6 +98,6 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	}
 
 	// A write that only force-removed members had is gone, and the cluster has reported that loss.
-	canReturn := slices.ContainsFunc(unread, func(m int) bool { return !members[m].Dead })
-	return canReturn && len(unread) >= neededNodes
+	canReturn := hasHints || slices.ContainsFunc(unread, func(m int) bool { return !members[m].Dead })
+	return canReturn && len(unread)+hintedSlots >= neededNodes
 }

@@ -60,7 +60,7 @@ func TestMayMissWrites(t *testing.T) {
 
 		for i, unread := range slices.Concat(test.safe, test.unsafe) {
 			read := slices.DeleteFunc(slices.Clone(test.owners), func(m int) bool { return slices.Contains(unread, m) })
-			reading := Reading{Ring: r, Zone: test.zone, Owners: test.owners, Read: read, UnreadHints: unread}
+			reading := Reading{Ring: r, Zone: test.zone, Owners: test.owners, Read: read, Unreachable: unread}
 			if got, want := reading.MayMissWrites(b), i >= len(test.safe); got != want {
 				t.Errorf("%s without the members %v: got %v, want %v", test.name, unread, got, want)
 			}

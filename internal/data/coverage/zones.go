@@ -38,15 +38,15 @@ type zone struct {
 	owners []int
 }
 
-// choose returns the fewest leading owners that have every local write of the zone, or false if too few owners count.
-func (z zone) choose(counted []int, otherHints int) (owners []int, ok bool) {
-	needed := half(z.owners) + otherHints
+// lacksZone reports whether too few of the zone's owners count to have its local writes.
+func (c Cover) lacksZone(z zone) bool {
+	counted := 0
 	for _, m := range z.owners {
-		if len(owners) < needed && slices.Contains(counted, m) {
-			owners = append(owners, m)
+		if slices.Contains(c.counted, m) {
+			counted++
 		}
 	}
-	return owners, len(owners) == needed
+	return counted < half(z.owners)
 }
 
 // SmallestZone returns the zone with the fewest owners of any partition, in either placement of a membership change.

@@ -9,7 +9,7 @@ import (
 	"cartwheel/ring"
 )
 
-// A certain choice must overlap every majority of all owners, and every majority of a zone that still exists.
+// A cover must overlap every majority of all owners, and every majority of a zone that still exists.
 func TestZoneCoverEqualsNaiveModel(t *testing.T) {
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 2))
@@ -34,29 +34,22 @@ func TestZoneCoverEqualsNaiveModel(t *testing.T) {
 				cover = cover.Without(m, "down")
 			}
 		}
-		otherHints, zoned := random.IntN(2), []string{"a", "b"}[:random.IntN(3)]
 		canMissAny := func(read []int) bool {
-			for name, group := range groups {
-				hints := otherHints
-				for _, zone := range zoned {
-					if name == "all" || name == zone || groups[zone] == nil {
-						hints++
-					}
-				}
+			for _, group := range groups {
 				var slots []int
 				for slot, m := range group {
 					if slices.Contains(read, m) {
 						slots = append(slots, slot)
 					}
 				}
-				if canMiss(make([]ownerState, len(group)), slots, hints) {
+				if canMiss(make([]ownerState, len(group)), slots, 0) {
 					return true
 				}
 			}
 			return false
 		}
-		if chosen, isCertain := cover.Choose(otherHints, zoned...); isCertain == canMissAny(cover.Readable) || isCertain && canMissAny(chosen) {
-			t.Fatalf("seed %d: chose %v of %v (certain: %v) for %v", seed, chosen, cover.Readable, isCertain, groups)
+		if cover.IsCovered() == canMissAny(cover.Readable) {
+			t.Fatalf("seed %d: IsCovered is %v with the owners %v of %v", seed, cover.IsCovered(), cover.Readable, groups)
 		}
 	}
 }

@@ -227,6 +227,11 @@ func (c *testCluster) List(_ context.Context, q scan.Query, visit func([]string)
 	return nil
 }
 
+// Rows returns no objects, so each key is read.
+func (c *testCluster) Rows(ctx context.Context, q scan.Query, visit func([]scan.Row) error) error {
+	return c.List(ctx, q, func(keys []string) error { return visit([]scan.Row{{Key: keys[0]}}) })
+}
+
 func (c *testCluster) storageKey(bucket, key string) storage.Key {
 	name := ring.Key{Type: testScope.Type, Bucket: bucket, Key: key}.Name()
 	return storage.Key{Partition: c.ring.Load().Partition(name), Name: name}

@@ -172,15 +172,9 @@ func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 		return k.readLinearizable(ctx, key, c)
 	}
 	req := quorum.GetRequest{Key: key, Options: quorum.Options{
-		N: k.bucket.NVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
+		N: k.bucket.NVal, R: k.readLevel(), PR: quorum.LevelQuorum, NotFoundOK: true,
 		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: maxReadTime,
 	}}
-	switch {
-	case k.zone != "":
-		req.R = quorum.LevelLocalQuorum
-	case k.needsEachZone, k.view.Ring.Replication().PerZone:
-		req.R = quorum.LevelEachQuorum
-	}
 	got, err := k.s.cfg.Get(ctx, req)
 	// A zone may have no owner of the key, a member may have no zone, or N may just have started to count per zone.
 	if _, ok := errors.AsType[*quorum.ZoneError](err); k.zone == "" && (ok || got.Receipt.Local) {
@@ -192,6 +186,17 @@ func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 	}
 	version := storage.LoggedVersion(got.Object)
 	return outcome{event: &Event{Key: c.key, Object: got.Object}, version: version, isAgreed: got.Unanimous || k.isLoggedByOwners(key, c, version, anyEntry)}
+}
+
+// readLevel returns the R of the group's reads.
+func (k *keyReader) readLevel() quorum.Level {
+	switch {
+	case k.zone != "":
+		return quorum.LevelLocalQuorum
+	case k.needsEachZone, k.view.Ring.Replication().PerZone:
+		return quorum.LevelEachQuorum
+	}
+	return quorum.LevelQuorum
 }
 
 // isLoggedByOwners reports whether a majority of the key's owners has logged a version, in entries that satisfy counts.

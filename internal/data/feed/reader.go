@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -48,9 +49,9 @@ type reader struct {
 	polled      chan pollResult
 	isChanged   bool // the cursor or the problems have changed since the last group
 	concurrency int
-	readErr     error     // why the last key that could not be read has failed
-	repairAt    time.Time // when to ask about anti-entropy next
-	listed      []string  // existing keys that have not been sent yet
+	readErr     error      // why the last key that could not be read has failed
+	repairAt    time.Time  // when to ask about anti-entropy next
+	listed      []scan.Row // existing keys that have not been sent yet
 	isListDone  bool
 	listRing    uint64 // the lowest ring version under which the existing keys may be listed
 }

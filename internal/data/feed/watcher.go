@@ -173,7 +173,7 @@ func (w *Watcher) HasNoKeys(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
 	defer cancel()
 	scope, hasKeys := w.topic.scope, false
-	q := scan.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1, N: w.s.cfg.Props().Bucket(scope.Type, scope.Bucket).NVal}
+	q := scan.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1}
 	q.Zone = w.Zone()
 	err := w.s.cfg.Lister.List(ctx, q, func([]string) error { hasKeys = true; return nil })
 	return err == nil && !hasKeys

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -67,8 +68,8 @@ type checkedKey struct {
 
 // selection returns a string that is equal for two matchers only if their ranges select the same terms.
 func (m *matcher) selection() string {
-	return string(pageRequest{target: target{field: m.field, index: m.index.id}, visibility: m.visibility,
-		low: m.low.String(), high: m.high.String()}.append(nil))
+	low := m.low.String()
+	return fmt.Sprintf("%x %d %q %d %s%s", m.index.id, m.visibility, m.field, len(low), low, m.high)
 }
 
 // checkedCache keeps a window of a record's terms from its first hit to its last. The hits of a record with many terms are spread over

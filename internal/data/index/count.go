@@ -10,8 +10,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/model/crdt"
-	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -85,13 +85,15 @@ func (t *tally) summarize(d terms.Declaration) *Count {
 }
 
 // count asks the first readable owner of each partition for its tally. A member that fails makes the count incomplete.
-func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t target, members []memberState) *Count {
+func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t scan.IndexTarget, members []scan.MemberState) *Count {
 	var total tally
-	assigned := make([]partitionSet, len(members))
+	assigned := make([]scan.PartitionSet, len(members))
 	var asked []string
 	for i := range v.Ring.Partitions() {
-		owners := v.Ring.ReadOwners(uint16(i), t.nVal)
-		first := slices.IndexFunc(owners, func(m int) bool { return members[m].problemIn(uint16(i)) == "" })
+		owners := v.Ring.ReadOwners(uint16(i), t.NVal)
+		first := slices.IndexFunc(owners, func(m int) bool {
+			return members[m].HasReported() && members[m].RootHash(t.NVal, uint16(i)) != scan.HashRecovering
+		})
 		if first < 0 {
 			total.isPartial = true
 			continue
@@ -99,7 +101,7 @@ func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t t
 		if assigned[owners[first]] == nil {
 			asked = append(asked, v.UUID(owners[first]))
 		}
-		assigned[owners[first]].add(uint16(i))
+		assigned[owners[first]].Add(uint16(i))
 	}
 	for _, r := range rpc.FanOut(ctx, asked, countsTimeout, func(ctx context.Context, member string) (tally, error) {
 		m, _ := v.Ring.Index(member)
@@ -119,8 +121,8 @@ func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t t
 }
 
 // hasEntries reports whether the local index has an entry for the bucket and field of t. The errors are those of ScanIndex.
-func (s *Service) hasEntries(d *definition, t target) (found bool, err error) {
-	prefix := d.entryPrefix(ring.Key{Type: t.typ, Bucket: t.bucket}.Name(), t.field)
+func (s *Service) hasEntries(d *definition, t scan.IndexTarget) (found bool, err error) {
+	prefix := d.entryPrefix(bucketPrefixOf(t), string(t.Field))
 	err = s.cfg.Store.ScanIndex(d.id, prefix, "", func([]byte, storage.IndexReader) bool {
 		found = true
 		return false
@@ -128,42 +130,39 @@ func (s *Service) hasEntries(d *definition, t target) (found bool, err error) {
 	return found, err
 }
 
+// Register registers the endpoint that counts the terms of this node's values.
+func (s *Service) Register(server *rpc.Server) { countEndpoint.Handle(server, s.serveCount) }
+
 func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t tally, err error) {
 	d := s.localIndex(req.target)
 	if d == nil {
 		return t, errPropertiesDiffer
 	}
-	slot, err := s.acquireSlot(ctx)
-	if err != nil {
-		return t, err
-	}
-	defer slot.Release()
+
+	partitions := req.partitions.List()
 	t.hasEntries, err = s.hasEntries(d, req.target)
 	// Values can be counted during a build.
-	if len(req.partitions) == 0 || err != nil && !errors.Is(err, storage.ErrIndexNotReady) {
+	if len(partitions) == 0 || err != nil && !errors.Is(err, storage.ErrIndexNotReady) {
 		return t, err
 	}
-	if err := s.checkPartitions(req.ringVersion, req.nVal, req.partitions); err != nil || d == headersIndex {
-		return t, err
-	}
-	if err := s.cfg.Store.Names(false, func(names *storage.Names) error { return s.tallyRecords(&t, d, req, names) }); err != nil {
+
+	err = s.cfg.ReadPartitions(ctx, req.ringVersion, req.target.NVal, partitions, func(func()) error {
+		if d == headersIndex {
+			return nil
+		}
+		return s.cfg.Store.Names(false, func(names *storage.Names) error { return s.tallyRecords(&t, d, req.target, partitions, names) })
+	})
+	if err != nil {
 		return t, fmt.Errorf("count the values with terms: %w", err)
 	}
-	return t, s.checkPartitions(req.ringVersion, req.nVal, req.partitions)
+	return t, nil
 }
 
 // tallyRecords adds the values that a read would show to t.
-func (s *Service) tallyRecords(t *tally, d *definition, req countRequest, names *storage.Names) error {
-	prefix, shown := ring.Key{Type: req.typ, Bucket: req.bucket}.Name(), visibilityOf(s.cfg.Props().Bucket(req.typ, req.bucket))
+func (s *Service) tallyRecords(t *tally, d *definition, target scan.IndexTarget, partitions []uint16, names *storage.Names) error {
+	shown := visibilityOf(s.cfg.Props().Bucket(string(target.Type), string(target.Bucket)))
 	records, bytes, start, now := 0, int64(0), time.Now(), s.cfg.Store.Now()
-	names.SetPrefix(prefix)
-
-	var partitions []uint16
-	for p := range 8 * len(req.partitions) {
-		if req.partitions.has(uint16(p)) {
-			partitions = append(partitions, uint16(p))
-		}
-	}
+	names.SetPrefix(bucketPrefixOf(target))
 
 	for i, p := range partitions {
 		// Only the count of a small bucket reaches many partitions.

@@ -12,21 +12,11 @@
 //
 // # A query
 //
-//  1. The coordinator asks all members for the state of the index, for their unavailable partitions, and for the replicas
-//     for which they store hints.
-//  2. For each partition it chooses owners by the rule of package coverage. If there are too few, the query fails.
-//  3. It fetches pages of hits from those members and merges the pages in the order of terms and keys.
-//  4. A hit stands if all chosen owners report it with the same digest. Otherwise the coordinator fetches the object from
-//     those same owners, merges the objects, and looks for the term again.
+// Package scan chooses the owners, merges their pages of hits, and keeps the result complete. This package says which
+// entries are hits, both for a member's page and for an object that was merged from replicas that disagree.
 //
-// If a member fails or the ring changes, the query starts again at step 1, and continues after its last hit. The query
-// fails if the field has another index by then.
-//
-// # Guarantees
-//
-// A query returns every key whose term a write quorum had acknowledged before the query began, and no key whose term such
-// a write had removed, or else it fails. After a partial query's [UncertainWarning], this holds only for the writes that most
-// owners themselves had stored. A query is not a snapshot: a key whose term changes meanwhile may come twice or not at all.
+// A query is not a snapshot: a key whose term changes meanwhile may come twice or not at all. It fails if the field gets
+// another index after the first hit.
 //
 // # Where to read
 //
@@ -39,10 +29,10 @@
 //	patterns.go   the cache of compiled regular expressions
 //	build.go      the worker that indexes existing records
 //	service.go    the API
-//	plan.go       step 2
-//	query.go      steps 1, 3 and 4
+//	state.go      the state of an index, on this node and in the cluster
+//	query.go      the coordinator's side of a query
 //	serve.go      the member's side of a query
 //	empty.go      the error or warning for a query of an index without entries
 //	count.go      how many values have terms, and why the others have none
-//	wire.go       the messages
+//	wire.go       the message of the counts
 package index

@@ -4,19 +4,28 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 )
 
-// isIndexEmpty reports whether all members that the query has read confirm that they have no entry for its bucket and
+// emptinessTimeout limits the wait for a member to say whether it has entries.
+const emptinessTimeout = time.Second
+
+// isIndexEmpty reports whether all members that the query could read confirm that they have no entry for its bucket and
 // field. An index that is in use mostly has a local entry, so an ordinary query without hits sends no further request.
 func (r *run) isIndexEmpty(ctx context.Context) (isEmpty bool, err error) {
-	if found, err := r.s.hasEntries(r.matcher.index, r.target); err == nil && found {
+	target := r.target()
+	if found, err := r.s.hasEntries(r.matcher.index, target); err == nil && found {
 		return false, nil
 	}
-	members := make([]string, len(r.sources))
-	for i, src := range r.sources {
-		members[i] = src.uuid
+
+	var members []string
+	for m, state := range r.states {
+		if state.Index != nil && state.Index.IsReady {
+			members = append(members, r.view.UUID(m))
+		}
 	}
-	results := countEndpoint.Broadcast(ctx, r.s.cfg.Call, members, stateTimeout, countRequest{target: r.target})
+
+	results := countEndpoint.Broadcast(ctx, r.s.cfg.Call, members, emptinessTimeout, countRequest{target: target})
 	for _, result := range results {
 		if result.Err == nil && result.Response.hasEntries {
 			return false, nil
@@ -37,7 +46,7 @@ func (e UnknownError) Error() string {
 
 // reportEmptyIndex follows a query without hits. If the whole index is empty, it warns, or fails if the index must exist.
 func (r *run) reportEmptyIndex(ctx context.Context) error {
-	isDeclared := r.target.index != headersID
+	isDeclared := r.matcher.index != headersIndex
 	mustHaveEntries := r.query.MustExist && !isDeclared
 
 	isEmpty, err := r.isIndexEmpty(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -31,16 +32,10 @@ func TestEntryFormat(t *testing.T) {
 
 func TestMessageFormat(t *testing.T) {
 	const id = "\x00\x00\x00\x00\x00\x00\x00\x09"
-	to, encodedTo := target{"t", "b", "f", 9, 3}, "\x01t\x01b\x01f"+id+"\x03"
+	to, encodedTo := scan.IndexTarget{Type: []byte("t"), Bucket: []byte("b"), Field: []byte("f"), ID: 9, NVal: 3}, "\x01t\x01b\x01f"+id+"\x03"
 	for want, got := range map[string][]byte{
-		"\x00\x01\x05\x01\x01\x01\x01o\x01\x04":                            stateResponse{false, true, 5, partitionSet{1}, []storage.HintedReplica{{Owner: "o", Partition: 2}}, false}.append(nil),
-		"\x00\x00\x00\x00\x00\x01":                                         stateResponse{isPaused: true}.append(nil),
-		encodedTo + "\x07\x02\x01l\x01h\x01r\x01p\x04\x05\x01\x01\x00\x00": pageRequest{to, 7, latestLive, "l", "h", "r", "p", 4, 5, partitionSet{1}, nil, 0}.append(nil),
-		encodedTo + "\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x09":         pageRequest{target: to, ringVersion: 7, scanTime: 9}.append(nil),
-		"\x01n\x01\x01p\x01t" + id + "\x01\x00":                            pageResponse{"n", []reportedHit{{"p", "t", 9, true, vclock.Object{}}}}.append(nil),
-		encodedTo + "\x07\x05\x01\x01k":                                    fetchRequest{to, 7, 5, []string{"k"}}.append(nil),
-		encodedTo + "\x07\x01\x02":                                         countRequest{to, 7, partitionSet{2}}.append(nil),
-		"\x01\x00\x03\x01\x09\x02\x05":                                     tally{true, false, 3, []mismatchCount{{terms.Mismatch{Cause: terms.OtherKind, Pointer: 2}, 5}}}.append(nil),
+		encodedTo + "\x07\x01\x02":     countRequest{to, 7, scan.PartitionSet{2}}.append(nil),
+		"\x01\x00\x03\x01\x09\x02\x05": tally{true, false, 3, []mismatchCount{{terms.Mismatch{Cause: terms.OtherKind, Pointer: 2}, 5}}}.append(nil),
 	} {
 		if string(got) != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -17,27 +16,30 @@ import (
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/scan"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
 
-// Config holds the dependencies of a [Service]. All fields are required, except for BufferBytes.
+// Config holds the dependencies of a [Service]. All fields are required, except for CacheBytes.
 type Config struct {
 	View  func() *cluster.View // returns nil before the ring is known
 	Call  cluster.Call
 	Store *storage.Store
 	Props func() *props.Set
-	// FetchProps fetches a member's bucket properties and merges them into the local ones.
-	FetchProps func(ctx context.Context, member string) error
-	// IsUnavailable reports whether the local records of a partition must not be served.
-	IsUnavailable func(partition uint16) bool
-	Grace         *cluster.Grace
+	// Ranges reads hits from the whole cluster. *scan.Coordinator implements it.
+	Ranges interface {
+		Hits(context.Context, scan.HitQuery, func([]scan.Hit) error) error
+	}
+	// Survey is [scan.Surveyor.Collect].
+	Survey func(context.Context, *cluster.View, scan.Question) []scan.MemberState
+	// ReadPartitions is [scan.Server.ReadPartitions].
+	ReadPartitions func(ctx context.Context, ringVersion uint64, nVal int, partitions []uint16, read func(onDiskWait func()) error) error
 	// Throttle blocks until background work that costs as much as transferring n objects may go on.
 	Throttle func(ctx context.Context, n int) error
-	// BufferBytes limits the pages that one query holds in memory. The default is 8 MiB.
-	// The node's cache of terms has four times that size.
-	BufferBytes int
-	Logger      *slog.Logger
+	// CacheBytes limits the cache of terms. The default is 32 MiB.
+	CacheBytes int
+	Logger     *slog.Logger
 }
 
 // Service maintains the indexes of a node, and serves queries. It is safe for concurrent use.
@@ -48,11 +50,6 @@ type Service struct {
 	checked     checkedCache
 	patterns    patternCache
 	wakeBuilder chan struct{}
-	pageSlots   chan struct{} // a semaphore for the pages that are being built
-	slowSlots   chan struct{} // replaces pageSlots for the slow pages
-	waiting     atomic.Int64  // requests that wait for a slot
-	stopped     context.Context
-	stop        context.CancelFunc
 	stats       struct{ recordsIndexed, queries, failed, disputed atomic.Uint64 }
 
 	mu struct {
@@ -64,11 +61,8 @@ type Service struct {
 // New returns a Service, and makes the store maintain the declared indexes. It must be called before the first write,
 // or the store discards the indexes that it has.
 func New(cfg Config) *Service {
-	cfg.BufferBytes = cmp.Or(cfg.BufferBytes, 8<<20)
-	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1), pageSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
-	s.slowSlots = make(chan struct{}, maxSlowPages)
-	s.checked.maxBytes = 4 * cfg.BufferBytes
-	s.stopped, s.stop = context.WithCancel(context.Background())
+	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1)}
+	s.checked.maxBytes = cmp.Or(cfg.CacheBytes, 32<<20)
 	s.PropertiesChanged()
 	return s
 }
@@ -99,9 +93,6 @@ func (s *Service) current() (*props.Set, *catalog) {
 	return set, s.catalog.Load()
 }
 
-// Stop makes all running and future queries fail with ErrClosed. It does not wait.
-func (s *Service) Stop() { s.stop() }
-
 // ID identifies an index. It changes with the declaration.
 type ID = storage.IndexID
 
@@ -118,13 +109,13 @@ type Query struct {
 	// Zone, if set, is this node's zone, and the only one that is read (see [coverage.Scope.Zone]). The query fails with a
 	// *coverage.ScopeError if it cannot be local.
 	Zone string
-	// Gaps, if not nil, makes the query partial. A partition with too few owners is added to Gaps and read from the remaining
+	// Gaps, if not nil, makes the query partial. A partition that may lack a write is added to Gaps and read from the remaining
 	// owners. The query still fails if it only has to wait for a build.
 	Gaps coverage.Gaps
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
 	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
 	Reserve func(bytes int) bool
-	// Warn, if set, receives sentences for the user before the first hit: UncertainWarning, BytesWarning, or that the whole index is empty.
+	// Warn, if set, receives sentences for the user before the first hit: BytesWarning, or that the whole index is empty.
 	Warn func(sentence string)
 	// MustExist makes the query of an empty index fail with an UnknownError, unless the bucket declares the index.
 	MustExist bool
@@ -132,10 +123,6 @@ type Query struct {
 
 // BytesWarning is the warning for a pattern that matches bytes, although the terms have characters beyond ASCII.
 const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
-
-// UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints. The commands
-// recognize it by its text, also from nodes of another release, so the text must not change.
-const UncertainWarning = "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes."
 
 // Hit is a key with one of its terms.
 type Hit struct {
@@ -149,10 +136,6 @@ type Hit struct {
 }
 
 var (
-	// ErrNoRing means that the node does not know the ring yet.
-	ErrNoRing = errors.New("index: this node has not joined a cluster yet")
-	// ErrClosed means that the node is shutting down.
-	ErrClosed = errors.New("index: the node is shutting down")
 	// ErrUndeclared means that a query names a _num field, which only a declaration can provide, and the bucket has none.
 	ErrUndeclared = errors.New("index: the bucket does not declare this index")
 	// ErrIndexChanged means that the field's declaration was added, changed or dropped after the query's first hits.
@@ -167,9 +150,9 @@ type IncompleteError struct {
 	Building bool
 	Done     float64
 	Paused   []string // the members whose build waits for disk space
-	// Partitions is the number of partitions that cannot be read, and Reasons explains why members cannot be used.
-	Partitions int
-	Reasons    []string
+	// Gaps has the partitions that may lack a write, and Reasons explains why.
+	Gaps    coverage.Gaps
+	Reasons []string
 }
 
 func (e *IncompleteError) Error() string {
@@ -181,35 +164,30 @@ func (e *IncompleteError) Error() string {
 		return text
 	}
 	text := "the query cannot be complete at the moment"
-	if e.Partitions > 0 {
+	if len(e.Gaps) > 0 {
 		return fmt.Sprintf("%s, because too few replicas of %d partitions can be read: %s; ask for partial results to get the readable hits",
-			text, e.Partitions, strings.Join(e.Reasons, "; "))
+			text, len(e.Gaps), strings.Join(e.Reasons, "; "))
 	}
 	return text + ": " + strings.Join(e.Reasons, "; ")
 }
 
 // Query calls visit on the caller's goroutine with batches of hits, sorted by term and then by key. A key comes once for
 // each of its terms that matches. A batch is valid only during the call, and an error from visit stops the query and is
-// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged, UnknownError,
+// returned. The other errors are those of ctx, scan.ErrNoRing, scan.ErrClosed, ErrUndeclared, ErrIndexChanged, UnknownError,
 // terms.CostlyMatchError and *IncompleteError. Query may have visited hits before it fails.
 // The caller must limit the number of concurrent queries.
 func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.stopped, cancel)()
-	r := newRun(s, q, s.stats.queries.Add(1), visit)
+	s.stats.queries.Add(1)
+	r := newRun(s, q, visit)
 	if _, c := s.current(); q.Warn != nil && q.Regex.MaySplitCharacters() && c.lookup(q.Type, q.Bucket, q.Field) == headersIndex {
 		q.Warn(BytesWarning)
 	}
 	err := r.run(ctx)
-	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil {
+	if err == nil && r.visited == 0 && len(q.Gaps) == 0 && q.Warn != nil {
 		err = r.reportEmptyIndex(ctx)
 	}
 	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {
 		s.stats.failed.Add(1)
-	}
-	if err != nil && s.stopped.Err() != nil {
-		return ErrClosed
 	}
 	return err
 }
@@ -232,11 +210,11 @@ type Status struct {
 }
 
 // Status returns the state of a bucket's declared indexes, sorted by field. With withCounts, the members also read
-// a bounded number of values for each index. The only error is ErrNoRing.
+// a bounded number of values for each index. The only error is scan.ErrNoRing.
 func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts bool) ([]Status, error) {
 	v := s.cfg.View()
 	if v == nil {
-		return nil, ErrNoRing
+		return nil, scan.ErrNoRing
 	}
 	set, c := s.current()
 	var indexes []*definition
@@ -245,10 +223,10 @@ func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts boo
 	}
 	list := make([]Status, len(indexes))
 	var surveys sync.WaitGroup
-	targets, states := make([]target, len(indexes)), make([][]memberState, len(indexes))
+	targets, states := make([]scan.IndexTarget, len(indexes)), make([][]scan.MemberState, len(indexes))
 	for i, d := range indexes {
-		targets[i] = target{typ, bucket, d.Field, d.sharedID, set.Bucket(typ, bucket).NVal}
-		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i], "") })
+		targets[i] = s.targetOf(typ, bucket, d.Field, d)
+		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i]) })
 	}
 	surveys.Wait()
 	ctx, cancel := context.WithTimeout(ctx, countsTimeout)
@@ -262,7 +240,7 @@ func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts boo
 			list[i].Ready, list[i].Unknown = false, true
 		}
 		for m, state := range members {
-			if state.isUnreachable {
+			if !state.HasReported() && !v.Ring.Members()[m].Dead {
 				list[i].Unreachable = append(list[i].Unreachable, v.Ring.Members()[m].Name)
 			}
 		}

@@ -49,8 +49,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 		c.ringIndex[m.UUID] = 0
 		c.servers[m.UUID] = NewServer(ServerConfig{
 			View: func() *cluster.View { return c.view(m.UUID) }, IsUnavailable: func(uint16) bool { return false },
-			Store: changingStore{c, m.UUID}, PageRecords: 5,
-			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(read) },
+			Store: changingStore{c: c, uuid: m.UUID}, PageRecords: 5,
 		})
 	}
 	return c
@@ -155,22 +154,24 @@ func (c *changingCluster) store(uuid string) *fakeStore {
 }
 
 type changingStore struct {
+	Store
 	c    *changingCluster
 	uuid string
 }
 
-func (changingStore) AwaitWrites() error { return nil }
-
-func (s changingStore) Names(read func(Walker) error) error {
+func (s changingStore) Walk(hintsFor string, read func(Walker) error) error {
+	if hintsFor != "" {
+		return s.c.hints.Names(read)
+	}
 	return s.c.store(s.uuid).Names(read)
 }
 
-func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ []int) []ReplicaState {
-	list := make([]ReplicaState, len(v.Ring.Members()))
+func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ Question) []MemberState {
+	list := make([]MemberState, len(v.Ring.Members()))
 	for i, m := range v.Ring.Members() {
 		list[i].RootHashes = map[int][]RootHash{3: c.rootHashes[c.store(m.UUID)]}
 		if c.hints != nil && v.Ring.Version() > c.hintsAfter && m.UUID == "uuid-01" {
-			list[i].HintsFor = []string{"uuid-03"}
+			list[i].Hints = map[string]PartitionSet{"uuid-03": {0xff, 0xff}}
 		}
 	}
 	return list
@@ -211,10 +212,10 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 			var mu sync.Mutex
 			pause, calls, versions := 1+rnd.IntN(6), 0, map[uint64]bool{}
 			uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
-			co := New(Config{
+			co := New(withoutRules(Config{
 				View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
-				ReplicaStates: c.replicaStates, IsLive: newestIsLive,
-				FetchPage: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
+				Survey: c.replicaStates,
+				Call: func(ctx context.Context, uuid string, _ cluster.Kind, payload []byte) ([]byte, error) {
 					q, err := decodeRequest(payload)
 					if err != nil {
 						return nil, err
@@ -230,7 +231,7 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 					}
 					return c.servers[uuid].Serve(ctx, payload)
 				},
-			})
+			}))
 			q := []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}, {Bucket: "b", Limit: 200}, {}}[rnd.IntN(4)]
 			if q.Limit > 0 {
 				want = want[:q.Limit]
@@ -304,7 +305,7 @@ func TestPageIsRefusedIfRingExpiresDuringWalk(t *testing.T) {
 		}
 		s := c.servers["uuid-02"]
 		for steps, want := range []status{statusOK, statusOK, statusRefused} { // The walks start at ring versions 1, 1 and 2.
-			s.cfg.Store = hookedStore{changingStore{c, "uuid-02"}, func() {
+			s.cfg.Store = hookedStore{changingStore{c: c, uuid: "uuid-02"}, func() {
 				for uuid := range c.ringIndex {
 					c.ringIndex[uuid] = steps
 				}

@@ -12,39 +12,29 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// busyTimeout is how long a listing retries a busy member before it tries another owner.
-const busyTimeout = 10 * time.Second
-
 // Config configures a Coordinator. Zero limits and timeouts select the defaults.
 type Config struct {
 	View func() *cluster.View // returns nil before the ring is known
-	// FetchPage sends an encoded page request to the member with the given UUID, which may be this
-	// node. It blocks until the response arrives or ctx is done.
-	FetchPage func(ctx context.Context, member string, payload []byte) ([]byte, error)
-	// FetchIdleTime calls [IdleEndpoint] in the same way.
-	FetchIdleTime func(ctx context.Context, member string, payload []byte) (time.Duration, error)
-	// ReplicaStates collects the state of each member's replicas, indexed like the ring's members,
-	// with root hashes for the given n_vals. Each state must have been read after the call started.
-	//
-	// A listing calls ReplicaStates once without n_vals to find the hints, and then up to three
-	// times for the hashes.
-	ReplicaStates func(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState
-	// IsLive reports whether a read would return a value for a key of the bucket, given the
-	// versions that its replicas store (see [Walker.Versions]).
-	IsLive func(typ, bucket string, versions []string) (bool, error)
-	// NVal returns the current n_val of a bucket. The node may learn of a new n_val only while it
-	// collects the replica states. If NVal is nil, Query.N is used.
-	NVal func(typ, bucket string) int
-	// Props returns the current bucket properties. Only queries with MayMissWrites need it.
-	Props func() *props.Set
+	Call cluster.Call         // calls any member, including this node
+	// Survey collects the state of each member, indexed like the ring's members. Each state must
+	// have been read after the call started. [Surveyor.Collect] implements it.
+	Survey func(ctx context.Context, v *cluster.View, q Question) []MemberState
+	// Buckets returns the distinct properties of one bucket, of a type's buckets if bucket is "", or
+	// of all buckets if isAll is set. [BucketsIn] implements it. The node may learn of new
+	// properties only during a survey.
+	Buckets func(typ, bucket string, isAll bool) []props.Properties
+	// ReapEpoch returns a number that increases before any tombstone of the partition is reaped.
+	ReapEpoch func(partition uint16) uint64
+	// HasWaitingPages reports whether pages of lists are queued on this node. [Server.HasWaitingPages] implements it.
+	HasWaitingPages func() bool
 
-	// PageTimeout is how long a listing waits for a page that makes no progress, before it tries
+	// PageTimeout is how long a read waits for a page that makes no progress, before it tries
 	// another owner. The default is 5 s.
 	PageTimeout time.Duration
-	// PageBytes limits the size of a page. The default and maximum is 256 KiB. A stream starts with
-	// smaller pages.
+	// PageBytes limits the size of a page of names, and a page with values may be valuePageFactor times as large. The default
+	// and maximum is 256 KiB. A stream starts with smaller pages.
 	PageBytes int
-	// BufferBytes limits the total size of the pages that a sorted listing holds in memory. Hints
+	// BufferBytes limits the total size of the pages that a sorted read holds in memory. Hints
 	// may use the same amount again. The default is 8 MiB.
 	BufferBytes int
 	// SortBytes limits the size of the bucket names that are sorted in one pass. More names require
@@ -61,13 +51,29 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Coordinator runs cluster-wide listings by fetching pages from the members. It implements [Lister]
-// and is safe for concurrent use. The caller must limit the number of concurrent listings.
+// BucketsIn returns a Config.Buckets for the properties that current returns.
+func BucketsIn(current func() *props.Set) func(typ, bucket string, isAll bool) []props.Properties {
+	return func(typ, bucket string, isAll bool) []props.Properties {
+		switch set := current(); {
+		case isAll:
+			return set.InUse()
+		case bucket == "":
+			return set.InType(typ)
+		default:
+			return []props.Properties{set.Bucket(typ, bucket)}
+		}
+	}
+}
+
+// Coordinator reads ranges from the cluster by fetching pages from the members. It implements [Lister]
+// and is safe for concurrent use. The caller must limit the number of concurrent reads.
 type Coordinator struct {
 	cfg     Config
 	running sync.WaitGroup
+	starter starter
+	reads   atomic.Uint64 // numbers the reads, so that they prefer different members
 
-	mu      sync.Mutex // orders the start of a listing with Stop
+	mu      sync.Mutex // orders the start of a read with Stop
 	stopped context.Context
 	stop    context.CancelFunc
 
@@ -78,11 +84,13 @@ var _ Lister = (*Coordinator)(nil)
 
 // New returns a coordinator. Call Close to stop it.
 func New(cfg Config) *Coordinator {
-	stopped, stop := context.WithCancel(context.Background())
-	return &Coordinator{cfg: cfg.WithDefaults(), stopped: stopped, stop: stop}
+	c := &Coordinator{cfg: cfg.WithDefaults()}
+	c.stopped, c.stop = context.WithCancel(context.Background())
+	c.starter.isBusy = cfg.HasWaitingPages
+	return c
 }
 
-// Stop rejects new listings, and makes each running listing fail with ErrClosed as soon as its
+// Stop rejects new reads, and makes each running read fail with ErrClosed as soon as its
 // visitor returns. It does not wait, and may be called more than once.
 func (c *Coordinator) Stop() {
 	c.mu.Lock()
@@ -90,44 +98,55 @@ func (c *Coordinator) Stop() {
 	c.stop()
 }
 
-// Close calls Stop and waits for all listings to return, so a visitor must not call it. It may be
+// Close calls Stop and waits for all reads to return, so a visitor must not call it. It may be
 // called more than once.
 func (c *Coordinator) Close() {
 	c.Stop()
 	c.running.Wait()
 }
 
-// Stats counts the listings of a Coordinator since its creation.
+// Stats counts the lists of a Coordinator since its creation.
 type Stats struct {
-	Started uint64 // calls of List and Count
-	Failed  uint64 // listings that timed out or returned an IncompleteError
+	Started uint64 // calls of List, Count and Rows
+	Failed  uint64 // lists that timed out or returned an IncompleteError
 }
 
 // Stats returns the current counters. It does not block.
 func (c *Coordinator) Stats() Stats { return Stats{c.started.Load(), c.failed.Load()} }
 
-// startListing registers a new listing, or returns ErrClosed. The returned context is cancelled
-// with the cause ErrClosed when the coordinator stops. The caller must call the returned function
-// with the listing's result.
-func (c *Coordinator) startListing(ctx context.Context) (context.Context, func(error), error) {
+// whileOpen calls read, unless the coordinator has stopped. read's context is cancelled with the
+// cause ErrClosed when the coordinator stops.
+func (c *Coordinator) whileOpen(ctx context.Context, read func(context.Context) error) error {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stopped.Err() != nil {
-		return nil, nil, ErrClosed
+	isOpen := c.stopped.Err() == nil
+	if isOpen {
+		c.running.Add(1)
 	}
-	c.running.Add(1)
-	c.started.Add(1)
+	c.mu.Unlock()
+
+	if !isOpen {
+		return ErrClosed
+	}
+	defer c.running.Done()
+
 	ctx, cancel := context.WithCancelCause(ctx)
-	unwatch := context.AfterFunc(c.stopped, func() { cancel(ErrClosed) })
-	return ctx, func(err error) {
-		_, incomplete := errors.AsType[*IncompleteError](err)
-		if incomplete || errors.Is(err, context.DeadlineExceeded) {
+	defer cancel(nil)
+	defer context.AfterFunc(c.stopped, func() { cancel(ErrClosed) })()
+	return read(ctx)
+}
+
+// asList is like whileOpen for a list, which waits for its turn and is counted.
+func (c *Coordinator) asList(ctx context.Context, read func(context.Context) error) error {
+	return c.whileOpen(ctx, func(ctx context.Context) error {
+		c.started.Add(1)
+		err := c.starter.run(ctx, read)
+
+		_, isIncomplete := errors.AsType[*IncompleteError](err)
+		if isIncomplete || errors.Is(err, context.DeadlineExceeded) {
 			c.failed.Add(1)
 		}
-		unwatch()
-		cancel(nil)
-		c.running.Done()
-	}, nil
+		return err
+	})
 }
 
 // contextError is like ctx.Err, but returns ErrClosed if the coordinator's shutdown cancelled ctx.
@@ -136,88 +155,4 @@ func contextError(ctx context.Context) error {
 		return cause
 	}
 	return ctx.Err()
-}
-
-// List implements [Lister].
-func (c *Coordinator) List(ctx context.Context, q Query, visit func([]string) error) (err error) {
-	ctx, done, err := c.startListing(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { done(err) }()
-	q.Sorted = q.Sorted || q.Limit > 0
-	switch {
-	case q.Bucket == "" && q.Sorted:
-		return c.listSortedBuckets(ctx, q, visit)
-	case q.Bucket == "":
-		return c.listBuckets(ctx, q, nil, visit)
-	case q.Sorted:
-		return c.runListing(ctx, q, keysSorted, func(r *run) error { return r.mergeAll(visit) })
-	}
-	return c.runListing(ctx, q, keysSequential, func(r *run) error {
-		var b batch
-		single, merged := r.splitPartitions()
-		if err := r.readSequential(single, func(resp *response) error { return b.visitPage(resp.decodedNames, visit) }); err != nil {
-			return err
-		}
-		return r.mergePartitions(merged, visit)
-	})
-}
-
-// listBuckets visits bucket names in storage order, which is by length and then bytewise. If
-// wanted is not nil, the listing may omit names that wanted would discard.
-func (c *Coordinator) listBuckets(ctx context.Context, q Query, wanted *smallestNames, visit func([]string) error) error {
-	return c.runListing(ctx, q, bucketNames, func(r *run) error {
-		r.wanted = wanted
-		return r.mergeAll(func(entries []string) error {
-			for i, e := range entries {
-				entries[i] = bucketOf(e)
-			}
-			return visit(entries)
-		})
-	})
-}
-
-// Count implements [Lister].
-func (c *Coordinator) Count(ctx context.Context, q Query) (n int64, err error) {
-	if q.Bucket == "" || q.Limit > 0 {
-		q.Sorted = q.Limit > 0
-		err = c.List(ctx, q, func(names []string) error { n += int64(len(names)); return nil })
-		return n, err
-	}
-	ctx, done, err := c.startListing(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { done(err) }()
-	err = c.runListing(ctx, q, countKeys, func(r *run) error {
-		single, merged := r.splitPartitions()
-		if err := r.readSequential(single, func(resp *response) error { n += int64(resp.count); return nil }); err != nil {
-			return err
-		}
-		return r.mergePartitions(merged, func(names []string) error { n += int64(len(names)); return nil })
-	})
-	return n, err
-}
-
-// maxBatchNames limits the number of names in one call of a visitor.
-const maxBatchNames = 1024
-
-// batch holds the slice of names that is passed to a visitor. The slice is reused for each call.
-type batch struct{ names []string }
-
-// visitPage decodes the names of a page and passes them to visit in batches. It stops at the first
-// error of visit.
-func (b *batch) visitPage(page string, visit func([]string) error) error {
-	for page != "" {
-		b.names = b.names[:0]
-		for page != "" && len(b.names) < maxBatchNames {
-			name, rest, _ := cutName(page) // decodeResponse has validated the page.
-			b.names, page = append(b.names, name), rest
-		}
-		if err := visit(b.names); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -65,50 +65,6 @@ func TestListingFailsOverToAnotherOwner(t *testing.T) {
 	})
 }
 
-// A member that takes over in the middle of a listing must also include all writes that were
-// acknowledged before the listing started. Its first page therefore waits for its queued writes,
-// and later pages do not.
-func TestFirstPageWaitsForQueuedWrites(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		for _, q := range []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}} {
-			c := newFilledCluster(t, 1000)
-			c.config.PageBytes = minPageBytes
-			lost, moved, later := "", 0, 0
-			calls := 0
-			c.intercept = func(_ context.Context, m int, req request) error {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				if m == 1 {
-					if calls++; calls >= 3 && req.from != "" {
-						lost = req.from
-						return errors.New("connection reset")
-					}
-				}
-				if m != 1 && lost != "" && req.from == lost {
-					moved++
-					if !req.firstPage {
-						t.Errorf("%+v: member %d continues at %q without waiting for queued writes", q, m, lost)
-					}
-				}
-				if !req.firstPage {
-					later++
-				}
-				return nil
-			}
-			checkListing(t, c, c.newCoordinator(), q)
-			if moved == 0 || later == 0 {
-				t.Errorf("%+v: %d pages were moved in the middle, %d were not the first", q, moved, later)
-			}
-			for _, m := range c.members {
-				if !slices.Contains(m.store.waitArgs, true) {
-					t.Errorf("%+v: member %d never waited", q, m.index)
-				}
-			}
-		}
-	})
-}
-
 // Either another owner lists a corrupt record, or the error names its partition.
 func TestCorruptRecordIsNeverSkipped(t *testing.T) {
 	t.Parallel()
@@ -130,7 +86,7 @@ func TestCorruptRecordIsNeverSkipped(t *testing.T) {
 				}
 				_, err := list(co, q)
 				var incompleteErr *IncompleteError
-				if !errors.As(err, &incompleteErr) || !slices.ContainsFunc(incompleteErr.Reasons,
+				if !errors.As(err, &incompleteErr) || !slices.ContainsFunc(incompleteErr.Gaps.Reasons(),
 					func(w string) bool { return strings.Contains(w, "corrupt") }) {
 					t.Errorf("%s: %v", name, err)
 				}

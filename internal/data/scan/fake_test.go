@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // record is one replica of an object.
@@ -34,32 +36,18 @@ type fakeStore struct {
 	expiry  time.Time       // if not zero, when Live starts to hide all values
 	skew    time.Duration   // how far the member's clock is ahead
 
-	commitTime, walkTime time.Duration // how long AwaitWrites and Names take
+	walkTime time.Duration // how long Names takes
 
 	beforeSeek func(name string) // may be nil
 	isCold     bool              // whether walkers preload
 
-	mu       sync.Mutex
-	visited  int // records that walkers have visited
-	read     int // records that walkers have read
-	seeks    int
-	waitArgs []bool // for each call of Names, whether AwaitWrites has preceded it
-	awaited  bool
-}
-
-func (s *fakeStore) AwaitWrites() error {
-	time.Sleep(s.commitTime)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.awaited = true
-	return nil
+	mu      sync.Mutex
+	visited int // records that walkers have visited
+	read    int // records that walkers have read
+	seeks   int
 }
 
 func (s *fakeStore) Names(read func(Walker) error) error {
-	s.mu.Lock()
-	s.waitArgs = append(s.waitArgs, s.awaited)
-	s.awaited = false
-	s.mu.Unlock()
 	time.Sleep(s.walkTime)
 	if s.blocked != nil {
 		<-s.blocked
@@ -131,24 +119,111 @@ func (w *fakeWalker) Live() (bool, error) {
 	return w.record().live && (w.s.expiry.IsZero() || w.now.Before(w.s.expiry)), nil
 }
 
-func (w *fakeWalker) Versions() ([]byte, error) {
-	r := w.record()
-	if r.corrupt {
-		return nil, errors.New("bad checksum")
+func (w *fakeWalker) Object() (vclock.Object, error) {
+	if w.record().corrupt {
+		return vclock.Object{}, errors.New("bad checksum")
 	}
-	if r.live {
-		return []byte{r.version, 1}, nil
-	}
-	return []byte{r.version, 0}, nil
+	return w.record().object(), nil
 }
 
-// newestIsLive implements Config.IsLive for a fakeCluster.
-func newestIsLive(_, _ string, versions []string) (bool, error) {
-	newest := slices.Max(versions)
-	if len(newest) != 2 {
-		return false, errors.New("bad versions")
+func (w *fakeWalker) AppendObject(dst []byte) ([]byte, error) {
+	o, err := w.Object()
+	return o.Append(dst), err
+}
+
+// object returns an object that replaces those of lower versions. Of equal versions, the live one wins.
+func (r record) object() vclock.Object {
+	writes := 2*int(r.version) + 1
+	w := vclock.Write{Time: 1, Deleted: !r.live}
+	if r.live {
+		writes++
+		w.Value = fmt.Appendf(nil, "%s/%d", r.name, r.version)
 	}
-	return newest[1] == 1, nil
+
+	var stored vclock.Record
+	actors := vclock.NewActors(1)
+	for range writes {
+		w.Context = stored.Object.Context()
+		stored = stored.Put(w, actors)
+	}
+	return stored.Object
+}
+
+// memberStore implements Store for a member of a fakeCluster.
+type memberStore struct{ *member }
+
+func (m memberStore) Walk(hintsFor string, read func(Walker) error) error {
+	switch {
+	case hintsFor == "":
+		return m.store.Names(read)
+	case m.old:
+		return ErrMalformed
+	}
+	return m.hints[hintsFor].Names(read)
+}
+
+func (m memberStore) HintOwners() []string { return slices.Sorted(maps.Keys(m.hints)) }
+
+// Get returns at most three objects, as if they were large.
+func (m memberStore) Get(partitions []uint16, names []string, _ int, _ func()) (objects []vclock.Object, err error) {
+	for i, name := range names[:min(len(names), 3)] {
+		var o vclock.Object
+		if at := slices.IndexFunc(m.store.parts[partitions[i]], func(r record) bool { return r.name == name }); at >= 0 {
+			o = m.store.parts[partitions[i]][at].object()
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
+}
+
+// fakeTerm is the encoded term that every live record has.
+const fakeTerm = "t\x00\x01"
+
+// findHits implements ServerConfig.FindHits.
+func (m *member) findHits(page *HitPage) error {
+	all := slices.Concat(slices.Collect(maps.Values(m.store.parts))...)
+	slices.SortFunc(all, func(a, b record) int { return strings.Compare(a.name, b.name) })
+
+	for _, r := range all {
+		key, isInBucket := strings.CutPrefix(r.name, ring.Key{Bucket: string(page.Target.Bucket)}.Name())
+		if !isInBucket || fakeTerm+key < page.From {
+			continue
+		}
+		if !page.Reach(fakeTerm+key, func(time.Time) bool { return false }) {
+			break
+		}
+		if _, isCovered := page.Covers(r.name); isCovered && r.live {
+			o := r.object()
+			page.Add(fakeTerm+key, ReportedHit{Term: "t", Digest: o.Digest(), Object: o})
+		}
+	}
+	return nil
+}
+
+// buildPage builds a page from one walker.
+func buildPage(req *request, w Walker, cost budget) (response, error) {
+	return newPageBuilder(req, cost, new(scratch), nil).walk(oneWalker{w: w})
+}
+
+type oneWalker struct {
+	Store
+	w Walker
+}
+
+func (s oneWalker) Walk(_ string, read func(Walker) error) error { return read(s.w) }
+
+// withoutRules completes a Config for a cluster that never reaps, and whose buckets have no write quorums.
+func withoutRules(cfg Config) Config {
+	if cfg.Buckets == nil {
+		cfg.Buckets = func(string, string, bool) []props.Properties { return nil }
+	}
+	if cfg.ReapEpoch == nil {
+		cfg.ReapEpoch = func(uint16) uint64 { return 0 }
+	}
+	if cfg.HasWaitingPages == nil {
+		cfg.HasWaitingPages = func() bool { return false }
+	}
+	return cfg
 }
 
 // rootHash hashes the records of a partition.
@@ -167,7 +242,7 @@ type member struct {
 	hints  map[string]*fakeStore // by the UUID of the owner
 	old    bool                  // the member runs a version that cannot list hints
 	server *Server
-	state  ReplicaState // without root hashes; used if fakeCluster.useStates is set
+	state  MemberState // without root hashes; used if fakeCluster.useStates is set
 
 	mu         sync.Mutex
 	recovering map[uint16]bool
@@ -203,9 +278,10 @@ type fakeCluster struct {
 	down map[int]bool
 	// intercept, if not nil, runs before each page request. If it returns an error, the request is
 	// not delivered.
-	intercept   func(ctx context.Context, member int, q request) error
-	calls       []request // all page requests so far
-	callTargets []int     // the recipient of each request in calls
+	intercept      func(ctx context.Context, member int, q request) error
+	interceptFetch func(member int) error
+	calls          []request // all page requests so far
+	callTargets    []int     // the recipient of each request in calls
 }
 
 func testRing(t testing.TB, members, partitions, n int) *ring.Ring {
@@ -238,36 +314,25 @@ func (c *fakeCluster) newCoordinator() *Coordinator {
 	for _, m := range c.members {
 		sc := c.server
 		sc.View = func() *cluster.View { return &cluster.View{Ring: c.ring, Self: m.index} }
-		sc.IsUnavailable, sc.Store = m.isRecovering, m.store
-		sc.Hints = func(owner string, read func(Walker) error) error {
-			if m.old {
-				return ErrMalformed
-			}
-			return m.hints[owner].Names(read)
-		}
+		sc.IsUnavailable, sc.Store, sc.FindHits = m.isRecovering, memberStore{m}, m.findHits
 		m.server = NewServer(sc)
 	}
 	cfg := c.config
-	cfg.View = c.view
-	cfg.FetchPage = c.call
-	cfg.FetchIdleTime = func(_ context.Context, uuid string, payload []byte) (time.Duration, error) {
-		i, _ := c.ring.Index(uuid)
-		return c.members[i].server.IdleTime(payload)
-	}
-	cfg.ReplicaStates, cfg.IsLive = equalReplicas, newestIsLive
+	cfg.View, cfg.Call, cfg.Survey = c.view, c.call, equalReplicas
+	cfg.HasWaitingPages = c.members[c.self].server.HasWaitingPages
 	if c.useStates {
-		cfg.ReplicaStates = c.replicaStates
+		cfg.Survey = c.replicaStates
 	}
-	return New(cfg)
+	return New(withoutRules(cfg))
 }
 
 // equalReplicas reports that all members have the same root hashes, and no hints.
-func equalReplicas(_ context.Context, v *cluster.View, nVals []int) []ReplicaState {
+func equalReplicas(_ context.Context, v *cluster.View, q Question) []MemberState {
 	hashes := map[int][]RootHash{}
-	for _, n := range nVals {
+	for _, n := range q.NVals {
 		hashes[n] = make([]RootHash, v.Ring.Partitions())
 	}
-	return slices.Repeat([]ReplicaState{{RootHashes: hashes}}, len(v.Ring.Members()))
+	return slices.Repeat([]MemberState{{RootHashes: hashes}}, len(v.Ring.Members()))
 }
 
 // step calls beforeStep, and keeps the stores unchanged until release is called.
@@ -280,26 +345,27 @@ func (c *fakeCluster) step() (release func()) {
 	return c.stores.Unlock
 }
 
-func (c *fakeCluster) replicaStates(_ context.Context, v *cluster.View, nVals []int) []ReplicaState {
-	list := make([]ReplicaState, len(c.members))
+func (c *fakeCluster) replicaStates(_ context.Context, v *cluster.View, q Question) []MemberState {
+	list := make([]MemberState, len(c.members))
 	for i := range c.members {
 		if c.reportOrder != nil {
 			i = c.reportOrder[i]
 		}
 		m := c.members[i]
 		if list[i] = m.state; v.Usable(i) && !m.state.Unresponsive {
-			c.report(m, nVals, &list[i])
+			c.report(m, q.NVals, &list[i])
 		}
 	}
 	return list
 }
 
 // report adds a member's hint owners and root hashes to its state.
-func (c *fakeCluster) report(m *member, nVals []int, s *ReplicaState) {
+func (c *fakeCluster) report(m *member, nVals []int, s *MemberState) {
 	defer c.step()()
+	s.Hints = map[string]PartitionSet{}
 	for _, owner := range slices.Sorted(maps.Keys(m.hints)) {
 		if len(m.hints[owner].parts) > 0 {
-			s.HintsFor = append(s.HintsFor, owner)
+			s.Hints[owner] = setOf(slices.Collect(maps.Keys(m.hints[owner].parts)))
 		}
 	}
 	s.RootHashes = map[int][]RootHash{}
@@ -326,10 +392,17 @@ func (c *fakeCluster) view() *cluster.View {
 		Answers: func(m int) bool { return !away[m] }}
 }
 
-func (c *fakeCluster) call(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
+func (c *fakeCluster) call(ctx context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	i, ok := c.ring.Index(uuid)
 	if !ok {
 		return nil, errors.New("no such member")
+	}
+	switch kind {
+	case cluster.KindRangeIdle:
+		idle, err := c.members[i].server.IdleTime(payload)
+		return fmt.Append(nil, int64(idle)), err
+	case cluster.KindRangeFetch:
+		return c.fetch(ctx, i, payload)
 	}
 	q, err := decodeRequest(payload)
 	if err != nil {
@@ -346,6 +419,19 @@ func (c *fakeCluster) call(ctx context.Context, uuid string, payload []byte) ([]
 	}
 	defer c.step()()
 	return c.members[i].server.Serve(ctx, payload)
+}
+
+func (c *fakeCluster) fetch(ctx context.Context, member int, payload []byte) ([]byte, error) {
+	req, err := fetchEndpoint.Request.Decode(payload)
+	if err == nil && c.interceptFetch != nil {
+		err = c.interceptFetch(member)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	objects, err := c.members[member].server.serveFetch(ctx, "", req)
+	return appendObjects(objects, nil), err
 }
 
 // requestCount returns the number of page requests so far.

@@ -1,67 +1,90 @@
 package scan
 
 import (
+	"fmt"
 	"slices"
-	"sync"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
 )
 
-// reportMissedWrites sets Query.MayMissWrites if any unfinished partition may miss writes. A run
-// calls it whenever it has chosen owners, so that an owner that fails later counts too.
-func (r *run) reportMissedWrites(v *cluster.View) {
-	result := r.query.MayMissWrites
-	if result != nil && !result.Load() && r.mayMissWrites(v) {
-		result.Store(true)
+// This file keeps the law of the package. Every stream and every fetch starts with checkGaps, and so
+// does every replacement of an owner that has failed.
+
+// checkGaps returns an *IncompleteError if the owners that can still be read may lack a write in any
+// of the partitions. A partial read records those gaps instead. checkGaps also returns the current
+// view, and errRingChanged if that view has another ring than the run.
+func (r *run) checkGaps(partitions []uint16) (*cluster.View, error) {
+	v := r.coordinator.cfg.View()
+	if v == nil || v.Ring.Version() != r.view.Ring.Version() {
+		return nil, errRingChanged
 	}
-}
 
-func (r *run) mayMissWrites(v *cluster.View) bool {
-	reading := coverage.Reading{Ring: v.Ring, Zone: r.query.Zone, UnreadHints: r.membersWithUnreadHints()}
-	buckets := sync.OnceValue(r.listedProperties)
-
-	for p, sets := range r.readSets {
-		for i, set := range sets {
-			reading.Read = set.compared // One of several equal replicas stands for all of them.
-			if !set.isEqual {
-				set = r.usableOwners(v, uint16(p), set)
-				reading.Read = set.Readable
-			}
-
-			readsAll := len(set.Problems) == 0 && len(reading.UnreadHints) == 0
-			if readsAll || r.positions[p].done {
-				continue
-			}
-
-			reading.Owners = v.Ring.ReadOwners(uint16(p), r.nVals[i])
-			for _, bucket := range buckets() {
-				if bucket.NVal == r.nVals[i] && reading.MayMissWrites(bucket) {
-					return true
-				}
+	gaps := coverage.Gaps{}
+	for _, p := range partitions {
+		for i := range r.readSets[p] {
+			r.excludeDownOwners(v, p, i)
+			if gap, hasGap := r.findGap(p, r.readSets[p][i], r.nVals[i]); hasGap {
+				gaps.Add(p, r.nameNVal(gap, r.nVals[i]))
 			}
 		}
 	}
-	return false
+
+	switch {
+	case r.Gaps != nil:
+		for p, gap := range gaps {
+			r.Gaps.Add(p, gap)
+		}
+	case len(gaps) > 0:
+		return nil, &IncompleteError{Gaps: gaps, Total: v.Ring.Partitions()}
+	}
+	return v, nil
 }
 
-// membersWithUnreadHints returns the members in the listing's scope that may have hints which the run has not read.
-func (r *run) membersWithUnreadHints() []int {
-	var members []int
-	for m, state := range r.states {
-		if state.Down || state.Unresponsive || slices.Contains(r.hints.failed, m) {
-			members = append(members, m)
+// nameNVal adds the n_val to the problems of a gap if the run reads several buckets.
+func (r *run) nameNVal(gap coverage.Cover, nVal int) coverage.Cover {
+	if len(r.nVals) > 1 {
+		gap.Problems = append(slices.Clip(gap.Problems), fmt.Sprintf("this concerns the buckets with n_val %d", r.view.Ring.Count(nVal)))
+	}
+	return gap
+}
+
+// excludeDownOwners removes the owners that have gone down since the survey from a read set, unless they are being read.
+func (r *run) excludeDownOwners(v *cluster.View, p uint16, index int) {
+	set := &r.readSets[p][index]
+	for _, m := range set.Readable {
+		if !v.Usable(m) && !slices.Contains(r.assigned[p], m) {
+			set.Cover = set.Without(m, "member "+v.Ring.Members()[m].Name+" is down")
 		}
 	}
-	return coverage.InZone(r.view.Ring, members, r.query.Zone)
 }
 
-// listedProperties returns the distinct properties of the buckets that the listing covers.
-func (r *run) listedProperties() []props.Properties {
-	set := r.coordinator.cfg.Props()
-	if r.query.Bucket == "" {
-		return set.InType(r.query.Type)
+// findGap reports whether the readable owners of a set may lack an acknowledged write, and why.
+func (r *run) findGap(p uint16, set readSet, nVal int) (gap coverage.Cover, hasGap bool) {
+	switch {
+	case !set.isEnough():
+		return set.Cover, true
+	case r.UnreadOwners: // Such a list only adds to an ordinary one.
+		return coverage.Cover{}, false
 	}
-	return []props.Properties{set.Bucket(r.query.Type, r.query.Bucket)}
+
+	reading := coverage.Reading{
+		Ring: r.view.Ring, Zone: r.Zone, Read: set.Readable, Unreachable: r.hints.unreachable, UnreadHintsFor: r.hints.stateOf(p).unreadFor,
+	}
+	if set.isEqual {
+		reading.Read = set.compared // One of several equal replicas stands for all of them.
+	}
+
+	readsAll := len(reading.Read) == set.owners && len(reading.Unreachable) == 0 && len(reading.UnreadHintsFor) == 0
+	if readsAll {
+		return coverage.Cover{}, false
+	}
+
+	reading.Owners = r.view.Ring.ReadOwners(p, nVal)
+	mayMissWrites := func(bucket props.Properties) bool { return bucket.NVal == nVal && reading.MayMissWrites(bucket) }
+	if !slices.ContainsFunc(r.buckets(), mayMissWrites) {
+		return coverage.Cover{}, false
+	}
+	return reading.Explain(set.Cover), true
 }

@@ -3,81 +3,113 @@ package scan
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
 	"cartwheel/internal/base/wire"
-	"cartwheel/internal/cluster"
-	"cartwheel/ring"
+	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/data/props"
 )
 
-// errMoreHints stops a run that has listed all names in its hint window. The next run reads the
-// next window.
-var errMoreHints = errors.New("scan: more hints have to be read")
-
-// A hintWindow holds the hints for a range of names that starts at the listing's current position.
+// A hintWindow holds the hints for a range of names that starts at the read's current position.
 // Hints must be read before the owners (see chooseReadSets), but they may not fit into memory. A
-// run therefore reads a bounded amount from each fallback, and lists only the names up to which it
+// run therefore reads a bounded amount from each fallback, and merges only the names up to which it
 // has read all hints.
 type hintWindow struct {
-	mode       mode            // keysWithVersions or bucketNames
-	pages      []string        // non-empty pages of ascending names, encoded like response.decodedNames
-	end        string          // exclusive upper bound of the window; "" means no bound
-	partitions map[uint16]bool // the partitions of the hinted keys; empty in a list of buckets
-	failed     []int           // the members whose hints could not be read
+	sources    []*source    // each has one page, which is not empty
+	end        string       // exclusive upper bound of the window; "" means no bound
+	partitions PartitionSet // the partitions of the hinted keys; empty in a list of buckets
+
+	unreachable []int                   // the members in the scope that have not said whether they store hints
+	unread      map[string]PartitionSet // the reported hints that have not been read, by the UUID of their owner
+	readErr     error                   // why hints are unread, or nil if the run needs index entries
 }
 
 // contains reports whether a name is below the end of the window.
 func (w *hintWindow) contains(name string) bool { return w.end == "" || name < w.end }
 
-// mergeSources returns the window's pages as sources for a merge. The sources yield no further
-// pages.
-func (w *hintWindow) mergeSources() (list []*source) {
-	ended := &stream{mode: w.mode, out: make(chan event)}
-	close(ended.out)
-	for _, page := range w.pages {
-		list = append(list, &source{stream: ended, rest: page})
+func (w *hintWindow) stateOf(p uint16) hintState {
+	state := hintState{areFound: w.partitions.Has(p), readErr: w.readErr}
+	for owner, partitions := range w.unread {
+		if partitions.Has(p) {
+			state.unreadFor = append(state.unreadFor, owner)
+		}
 	}
-	return list
+	return state
+}
+
+func (w *hintWindow) markUnread(owner string, partitions []uint16) {
+	set := w.unread[owner]
+	for _, p := range partitions {
+		set.Add(p)
+	}
+	w.unread[owner] = set
 }
 
 // readHints fills the hint window from all members that store hints, and ends the window at the
-// name up to which it has read all of them. If the hints for an owner cannot be read, it records
-// the error in that owner's ReplicaState.
-func (r *run) readHints(v *cluster.View) {
-	r.hints = hintWindow{mode: keysWithVersions, partitions: map[uint16]bool{}}
-	if r.mode == bucketNames {
-		r.hints.mode = bucketNames
+// name up to which it has read all of them.
+func (r *run) readHints() {
+	r.hints = hintWindow{unread: map[string]PartitionSet{}}
+	for m := range r.states {
+		if !r.states[m].HasReported() && !coverage.Ignores(r.view.Ring, r.Zone, m) {
+			r.hints.unreachable = append(r.hints.unreachable, m)
+		}
 	}
-	streams := r.hintStreams(v)
-	pages, errs := make([]string, len(streams)), make([]error, len(streams))
+
+	streams := r.hintStreams()
+	if len(streams) == 0 {
+		return
+	}
+
+	if r.mode == indexHits { // Hints have no index entries.
+		usesFallbacks := slices.ContainsFunc(r.buckets(), func(b props.Properties) bool { return !b.Consistent })
+		for _, s := range streams {
+			if usesFallbacks {
+				r.hints.markUnread(s.hintsFor, s.partitions)
+			}
+		}
+		return
+	}
+
+	pages, errs := r.fetchHints(streams)
+	for i, s := range streams {
+		switch {
+		case errs[i] != nil:
+			r.hints.markUnread(s.hintsFor, s.partitions)
+			r.hints.readErr = fmt.Errorf("member %s: %w", s.name, errs[i])
+		case s.from != "" && r.hints.contains(s.from):
+			r.hints.end = s.from
+		}
+	}
+
+	for i, s := range streams {
+		r.addHints(s.mode, pages[i])
+	}
+}
+
+// fetchHints reads the start of each stream. With a limit, that is about as many hints as the read
+// can need. Deleted keys do not count against the limit, so each further window is larger.
+func (r *run) fetchHints(streams []*stream) (pages []string, errs []error) {
+	share := int(r.buffer.Load()) / (2 * len(streams))
+	r.hintsPerStream = min(maxN, max(2*r.remaining, 4*r.hintsPerStream))
+
+	pages, errs = make([]string, len(streams)), make([]error, len(streams))
 	var reading sync.WaitGroup
 	for i, s := range streams {
-		s.pageBytes = r.pageLimit(len(streams))
-		share := r.coordinator.cfg.BufferBytes / (2 * len(streams))
-		if r.query.Limit > 0 {
-			share = 0 // One page is likely to be enough.
+		s.peers = len(streams)
+		s.pageBytes = s.pageLimit()
+		s.shareLeft = r.hintsPerStream
+
+		wantedBytes := share
+		if r.Limit > 0 {
+			wantedBytes = 0
 		}
-		reading.Go(func() { pages[i], errs[i] = s.readAtLeast(share) })
+		reading.Go(func() { pages[i], errs[i] = s.readAtLeast(wantedBytes) })
 	}
 	reading.Wait()
-	for i, s := range streams {
-		if errs[i] != nil {
-			r.hints.failed = append(r.hints.failed, s.member)
-		}
-		switch owner, isMember := v.Ring.Index(s.hintsFor); {
-		case errs[i] == nil:
-			if s.from != "" && r.hints.contains(s.from) {
-				r.hints.end = s.from
-			}
-		case isMember: // A former member is in no read set, so its unread hints do not matter.
-			r.states[owner].hintsErr = fmt.Errorf("member %s: %w", s.name, errs[i])
-		}
-	}
-	for _, page := range pages {
-		r.addHints(v.Ring, page)
-	}
+	return pages, errs
 }
 
 // readAtLeast fetches and concatenates pages until they have the given number of bytes or the
@@ -101,26 +133,16 @@ func (s *stream) readAtLeast(bytes int) (string, error) {
 }
 
 // hintStreams returns streams for the hints that the members have reported, in the partitions that
-// the listing has not finished. It does not start the streams.
-func (r *run) hintStreams(v *cluster.View) (streams []*stream) {
-	var partitions []uint16
-	from := ""
-	for p, pos := range r.positions {
-		if pos.done {
-			continue
-		}
-		if len(partitions) == 0 || pos.from < from {
-			from = pos.from
-		}
-		partitions = append(partitions, uint16(p))
-	}
-	for m, member := range v.Ring.Members() {
-		for _, owner := range r.states[m].HintsFor {
-			for chunk := range slices.Chunk(partitions, maxPagePartitions) {
-				streams = append(streams, &stream{
-					run: r, member: m, uuid: member.UUID, name: member.Name, hintsFor: owner,
-					mode: r.hints.mode, partitions: chunk, from: from,
-				})
+// the read has not finished. It does not start the streams.
+func (r *run) hintStreams() (streams []*stream) {
+	for m, state := range r.states {
+		for _, owner := range slices.Sorted(maps.Keys(state.Hints)) {
+			hinted := slices.DeleteFunc(slices.Clone(r.open), func(p uint16) bool { return !state.Hints[owner].Has(p) })
+
+			for chunk := range slices.Chunk(hinted, maxPagePartitions) {
+				s := r.newStream(m, r.mode.forMerge(), chunk, r.lowestPosition(chunk))
+				s.hintsFor = owner
+				streams = append(streams, s)
 			}
 		}
 	}
@@ -128,24 +150,26 @@ func (r *run) hintStreams(v *cluster.View) (streams []*stream) {
 }
 
 // addHints adds a validated page of hints to the window, and records the partitions of its keys. It
-// omits keys beyond the end of the window. It also omits keys that the listing has already passed,
+// omits keys beyond the end of the window. It also omits keys that the read has already passed,
 // because the partitions can be at different positions after a ring change.
-func (r *run) addHints(placement *ring.Ring, page string) {
-	if r.hints.mode == keysWithVersions {
+func (r *run) addHints(m mode, page string) {
+	if m != bucketNames {
 		var kept []byte
 		for page != "" {
-			var key, versions string
-			key, page, _ = cutName(page)
-			versions, page, _ = cutName(page)
-			p := placement.Partition(r.nameRange.base + key)
-			if pos := r.positions[p]; !pos.done && key >= pos.from && r.hints.contains(key) {
-				r.hints.partitions[p] = true
-				kept = wire.AppendBytes(wire.AppendBytes(kept, key), versions)
+			var name, payload string
+			name, page, _ = cutName(page)
+			payload, page, _ = cutName(page)
+
+			p := r.partitionOf(name)
+			if pos := r.positions[p]; !pos.done && name >= pos.from && r.hints.contains(name) {
+				r.hints.partitions.Add(p)
+				kept = wire.AppendBytes(wire.AppendBytes(kept, name), payload)
 			}
 		}
 		page = string(kept)
 	}
+
 	if page != "" {
-		r.hints.pages = append(r.hints.pages, page)
+		r.hints.sources = append(r.hints.sources, &source{replicaCopy: replicaCopy{owner: noOwner, mode: m}, rest: page})
 	}
 }

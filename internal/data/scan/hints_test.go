@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"cartwheel/internal/base/wire"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
@@ -260,11 +261,14 @@ func TestHintsForPassedKeysAreOmitted(t *testing.T) {
 	}
 	for at, want := range map[position]string{{}: page("a", "b", "c"), {from: "b"}: page("b", "c"), {done: true}: ""} {
 		r := &run{
-			progress: &progress{positions: []position{at}}, nameRange: newNameRange(keysWithVersions, "", "b", "", ""),
-			hints: hintWindow{mode: keysWithVersions, end: "d", partitions: map[uint16]bool{}},
+			progress: &progress{positions: []position{at}}, view: &cluster.View{Ring: placement}, hints: hintWindow{end: "d"},
 		}
-		r.addHints(placement, page("a", "b", "c", "d"))
-		if got := strings.Join(r.hints.pages, ""); got != want {
+		r.addHints(keysWithVersions, page("a", "b", "c", "d"))
+		got := ""
+		for _, src := range r.hints.sources {
+			got += src.rest
+		}
+		if got != want {
 			t.Errorf("at %+v: kept %q, want %q", at, got, want)
 		}
 	}

@@ -8,25 +8,8 @@ import (
 	"cartwheel/ring"
 )
 
-// mode selects the contents and the order of a page.
-type mode uint8
-
-const (
-	keysSequential   mode = iota // keys, one partition after another
-	keysSorted                   // keys of all partitions, merged and sorted
-	bucketNames                  // buckets of all partitions, merged in storage order
-	countKeys                    // only the number of keys, one partition after another
-	keysWithVersions             // like keysSorted, but with deleted keys, and each key is followed by its versions
-
-	numModes
-)
-
-// isSequential reports whether the partitions are scanned one after another instead of being
-// merged.
-func (m mode) isSequential() bool { return m == keysSequential || m == countKeys }
-
 // A nameRange is the range of record names that a query selects. All these names start with base.
-// In a listing of keys, the rest of a name is the key. In a listing of buckets, it is
+// In a list of keys, the rest of a name is the key. In a list of buckets, it is
 //
 //	uvarint(len(bucket)) bucket key
 //
@@ -41,10 +24,20 @@ type nameRange struct {
 	low     string // the lowest key or bucket that satisfies both prefix and start
 }
 
-// newNameRange returns the range of record names for a listing of a bucket's keys, or of a type's
+// newNameRange returns the range of record names for a list of a bucket's keys, or of a type's
 // buckets in mode bucketNames. It selects the keys or buckets that have the prefix and do not sort
-// before start.
+// before start. In mode records, the range has no base, and start is a whole name.
 func newNameRange(m mode, typ, bucket, prefix, start string) nameRange {
+	switch {
+	case m == indexHits:
+		return nameRange{low: start}
+	case m == records && bucket != "":
+		prefix = ring.Key{Type: typ, Bucket: bucket, Key: prefix}.Name()
+		fallthrough
+	case m == records:
+		return nameRange{prefix: prefix, low: max(prefix, start)}
+	}
+
 	s := nameRange{buckets: m == bucketNames, prefix: prefix, low: max(prefix, start)}
 	s.base = ring.Key{Type: typ, Bucket: bucket}.Name()
 	if s.buckets {
@@ -62,7 +55,7 @@ func (s *nameRange) commonPrefix() string {
 }
 
 // firstBound returns the position, relative to s.base, at which the scan of a partition starts.
-// That is the lowest key that can match, or "" in a listing of buckets.
+// That is the lowest key that can match, or "" in a list of buckets.
 func (s *nameRange) firstBound() string {
 	if s.buckets {
 		return ""

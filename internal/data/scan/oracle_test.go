@@ -74,12 +74,12 @@ func TestListUnderFaults(t *testing.T) {
 				if err := c.checkPartial(got, q); err != nil {
 					t.Errorf("seed %d: %+v: %v", seed, q, err)
 				}
-				for _, p := range incompleteErr.Partitions {
+				for _, p := range incompleteErr.Gaps.Partitions() {
 					if c.hasHealthyOwner(p) && c.isHalfUp(p) {
 						t.Errorf("seed %d: %+v: partition %d has a healthy owner: %v", seed, q, p, err)
 					}
 				}
-				if len(incompleteErr.Reasons) == 0 {
+				if len(incompleteErr.Gaps.Reasons()) == 0 {
 					t.Errorf("seed %d: no reason: %v", seed, err)
 				}
 			case err != nil:
@@ -121,7 +121,7 @@ func TestPartialListingReportsItsGaps(t *testing.T) {
 			c.smallPages(rnd)
 			c.injectFaults(rnd)
 			gaps := coverage.Gaps{}
-			got, err := list(c.newCoordinator(), Query{Bucket: "b", Sorted: true, Gaps: &gaps})
+			got, err := list(c.newCoordinator(), Query{Bucket: "b", Sorted: true, Gaps: gaps})
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"cartwheel/internal/base/wire"
+	"cartwheel/vclock"
 )
 
-// Walker iterates in bytewise order over the record names in one snapshot of a store. Package node
-// implements it with storage.Names.
+// Walker iterates in bytewise order over the record names in one snapshot of a store.
 type Walker interface {
 	// Seek moves to the first record of a partition whose name is at least name, and Next moves to
 	// the following record. Both report whether there is such a record. If there is none, Err
@@ -26,10 +26,9 @@ type Walker interface {
 	// Preload precedes the first Seek in each partition, which is the first of upcoming. If the walk is
 	// waiting for the disk, Preload calls try concurrently for some of these partitions, with other Walkers.
 	Preload(upcoming []uint16, try func(w Walker, partition uint16))
-	// Versions returns the current object without its values, which is enough to merge it with
-	// other replicas (see [EncodeVersions]).
-	Versions() ([]byte, error)
-	Bytes() int64 // approximate upper bound of the bytes that Live and Versions read
+	Object() (vclock.Object, error)
+	AppendObject(dst []byte) ([]byte, error) // appends the encoding of what Object returns
+	Bytes() int64                            // approximate upper bound of the bytes that Live and Object read
 }
 
 // budget limits the cost of building a page. In a merged page each partition gets a share of the
@@ -50,6 +49,8 @@ type pageBuilder struct {
 	mem       *scratch
 	active    *activePage
 
+	isMisplaced func(name string) bool // may be nil
+
 	names       []byte // encoded names of the response, backed by mem
 	count       uint64
 	recordsRead int
@@ -66,38 +67,50 @@ func newRefusalError(index int, format string, args ...any) error {
 	return &refusalError{refusal{index, fmt.Sprintf(format, args...)}}
 }
 
-// scratch holds buffers that are reused between pages, because a listing can have thousands of
+// scratch holds buffers that are reused between pages, because a read can have thousands of
 // pages.
 type scratch struct {
 	names []byte
-	found []byte     // entries collected for a merged page, with their versions if requested
+	found []byte     // entries collected for a merged page, with their payloads
 	refs  []entryRef // locations of the entries in found
 }
 
-// buildPage builds the response to a page request. If a partition cannot be read, for example
-// because of a corrupt record, the response refuses that partition and has no names. The caller
-// must have checked that this node may serve all requested partitions. The response's names alias
-// mem.
-func buildPage(req *request, w Walker, cost budget, mem *scratch, active *activePage) (response, error) {
-	p := &pageBuilder{
-		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start), walker: w,
+// newPageBuilder returns a builder whose response aliases mem. The caller must have checked that this
+// node may serve all requested partitions.
+func newPageBuilder(req *request, cost budget, mem *scratch, active *activePage) *pageBuilder {
+	return &pageBuilder{
+		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start),
 		deadline: time.Now().Add(cost.time), budget: cost, mem: mem, active: active, names: mem.names[:0],
 	}
-	w.SetPrefix(p.nameRange.commonPrefix())
-	w.SetNow(time.UnixMilli(req.scanTime))
+}
+
+// walk builds the page from the store's records or hints. If a partition cannot be read, for example
+// because of a corrupt record, the response refuses that partition and has no names.
+func (p *pageBuilder) walk(store Store) (resp response, err error) {
 	build := p.buildMerged
-	if req.mode.isSequential() {
+	if p.req.mode.isSequential() || p.req.mode == records {
 		build = p.buildSequential
 	}
-	resp, err := build()
-	if r, ok := errors.AsType[*refusalError](err); ok {
-		return response{refused: []refusal{r.refusal}}, nil
-	}
-	if err != nil {
-		return response{}, err
-	}
-	resp.count, resp.names, mem.names = p.count, p.names, p.names
-	return resp, nil
+
+	err = store.Walk(p.req.hintsFor, func(w Walker) (err error) {
+		p.walker = w
+		w.SetPrefix(p.nameRange.commonPrefix())
+		w.SetNow(time.UnixMilli(p.req.scanTime))
+
+		resp, err = build()
+		resp = p.finish(resp)
+		if r, ok := errors.AsType[*refusalError](err); ok {
+			resp, err = response{refused: []refusal{r.refusal}}, nil
+		}
+		return err
+	})
+	return resp, err
+}
+
+// finish adds the collected names to a response.
+func (p *pageBuilder) finish(resp response) response {
+	resp.count, resp.names, p.mem.names = p.count, p.names, p.names
+	return resp
 }
 
 // seek moves to the first record at or above bound, in the partition with the given index in the
@@ -108,21 +121,57 @@ func (p *pageBuilder) seek(index int, bound string) bool {
 }
 
 // nameSuffix returns the name of the current record without the prefix that all listed records
-// share. In a listing of keys, the result is the key.
+// share. In a list of keys, the result is the key.
 func (p *pageBuilder) nameSuffix() []byte { return p.walker.Name()[len(p.nameRange.base):] }
 
-// isLive reports whether the current record has a live object. If the record is corrupt, isLive
-// refuses the partition so that another owner lists it.
-func (p *pageBuilder) isLive(index int) (bool, error) {
-	p.bytesRead += p.walker.Bytes()
-	live, err := p.walker.Live()
-	if err != nil {
-		return false, p.corruptRecordError(index)
+// maxRowBytes is the size beyond which a page of a list has a key without its values.
+const maxRowBytes = 64 << 10
+
+// appendPayload appends what follows the name of the current record on the page, and reports
+// whether the record belongs there. If the record is corrupt, it refuses the partition with the given
+// index, so that another owner is read.
+func (p *pageBuilder) appendPayload(dst []byte, index int) (_ []byte, belongs bool, err error) {
+	m, size := p.req.mode, p.walker.Bytes()
+	p.bytesRead += size
+
+	switch {
+	case m == records:
+		belongs = !p.isHiddenRecord(p.walker.Name())
+	case m.hasDeleted():
+		belongs = true
+	default:
+		belongs, err = p.walker.Live()
 	}
-	return live, nil
+
+	isLarge := m != records && size > int64(min(maxRowBytes, p.req.pageBytes))
+	switch {
+	case err != nil || !belongs || !m.hasPayloads():
+	case m == keysWithVersions:
+		dst, err = p.appendVersions(dst)
+	case !isLarge:
+		dst, err = p.walker.AppendObject(dst)
+	case m == allObjects:
+		dst, err = p.appendVersions(append(dst, withoutValues))
+	default:
+		dst = append(dst, withoutValues)
+	}
+
+	if err != nil {
+		return dst, false, p.corruptRecordError(index, err)
+	}
+	return dst, belongs, nil
 }
 
-func (p *pageBuilder) corruptRecordError(index int) error {
+func (p *pageBuilder) appendVersions(dst []byte) ([]byte, error) {
+	o, err := p.walker.Object()
+	return appendVersions(dst, o), err
+}
+
+func (p *pageBuilder) corruptRecordError(index int, cause error) error {
+	if p.req.mode == records {
+		const advice = "if no other owner can repair this key, restore it, overwrite it or delete it"
+		return newRefusalError(index, "%.100s: %.70v; %s", PathOf(string(p.walker.Name())), cause, advice)
+	}
 	return newRefusalError(index, "its replica of %.64q is corrupt", p.nameSuffix())
 }
 
@@ -142,10 +191,13 @@ func (p *pageBuilder) isPastDeadline() bool {
 }
 
 // add adds an entry to the page. In mode countKeys it only counts the entry.
-func (p *pageBuilder) add(entry []byte) {
+func (p *pageBuilder) add(entry, payload []byte) {
 	p.count++
 	if p.req.mode != countKeys {
 		p.names = wire.AppendBytes(p.names, entry)
+	}
+	if p.req.mode.hasPayloads() {
+		p.names = wire.AppendBytes(p.names, payload)
 	}
 }
 
@@ -176,12 +228,12 @@ func (p *pageBuilder) buildSequential() (response, error) {
 			if act == actionStop {
 				break
 			}
-			live, err := p.isLive(index)
-			if err != nil {
+			var belongs bool
+			if p.mem.found, belongs, err = p.appendPayload(p.mem.found[:0], index); err != nil {
 				return response{}, err
 			}
-			if live {
-				p.add(entry)
+			if belongs {
+				p.add(entry, p.mem.found)
 			}
 		}
 		if err := p.walkError(index); err != nil {

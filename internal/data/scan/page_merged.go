@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"slices"
 	"time"
-
-	"cartwheel/internal/base/wire"
 )
 
 // pageMerger builds a sorted page from several local partitions.
 type pageMerger struct {
 	*pageBuilder
-	seenBuckets map[string]bool // buckets in which a live record was found; nil in a listing of keys
+	seenBuckets map[string]bool // buckets in which a live record was found; nil in a list of keys
 	walkBudget  budget          // the cost limit of one walk
 	walkBytes   int             // the most bytes of names that one walk may collect
+	largeBytes  int64           // the size beyond which a record is read only if it is certain to be on the page
 	walkNames   int             // the most names that one walk may collect, or 0 for no limit
 	settled     int             // the leading entries of scratch.refs that every partition has passed
 	settledSize int             // the bytes of the settled entries
@@ -24,14 +23,14 @@ type pageMerger struct {
 type cursor struct {
 	index         int    // index of the partition in the request
 	bound         string // all records below this bound have been read
-	atLargeRecord bool   // the record at bound exceeds the budget of a walk
+	atLargeRecord bool   // the record at bound exceeds largeBytes
 	recordsRead   int    // by all walks of the partition
 	isCutShort    bool   // walkNames has ended the walks before they had read minWalkRecords
 }
 
-// An entryRef locates an entry in scratch.found. The entry's versions, if the request wants them,
-// lie between end and versionsEnd.
-type entryRef struct{ start, end, versionsEnd int }
+// An entryRef locates an entry in scratch.found. The entry's payload, if the mode has one,
+// lies between end and payloadEnd.
+type entryRef struct{ start, end, payloadEnd int }
 
 const (
 	// walksPerPage is the number of walks into which each partition's share of a page is divided.
@@ -52,6 +51,10 @@ func (p *pageBuilder) buildMerged() (response, error) {
 	// Some names will be discarded, so collect a quarter more than fits in order to fill the page.
 	targetBytes := p.req.pageBytes * 5 / 4
 	m.walkBytes = targetBytes / walks
+	m.largeBytes = m.walkBudget.bytesRead
+	if p.req.mode.hasValues() {
+		m.largeBytes = min(m.largeBytes, int64(max(m.walkBytes, minPageBytes)))
+	}
 	m.walkNames = namesPerWalk(p.req.maxNames, len(p.req.partitions))
 	if p.nameRange.buckets {
 		m.seenBuckets = make(map[string]bool)
@@ -95,7 +98,7 @@ func (m *pageMerger) settleBelow(bound string) int {
 	refs := m.mem.refs
 	for i := m.settled; i < len(refs); i++ {
 		if string(m.mem.found[refs[i].start:refs[i].end]) < bound {
-			m.settledSize += refs[i].versionsEnd - refs[i].start
+			m.settledSize += refs[i].payloadEnd - refs[i].start
 			refs[i], refs[m.settled] = refs[m.settled], refs[i]
 			m.settled++
 		}
@@ -112,7 +115,7 @@ func (m *pageMerger) fillsPageBelow(bound string) bool {
 }
 
 // furthestBehind returns the index in m.cursors of the partition with the lowest scan position, or
-// -1 if all partitions are finished. In a listing of buckets, it first moves each cursor past its
+// -1 if all partitions are finished. In a list of buckets, it first moves each cursor past its
 // current bucket if that bucket has already been found.
 func (m *pageMerger) furthestBehind() int {
 	lowest := -1
@@ -147,7 +150,7 @@ func (m *pageMerger) walkPartition(cur cursor) error {
 	for ok := m.seek(cur.index, cur.bound); ok; {
 		// Defer a large record until its partition is furthest behind. Only then is its name
 		// certain to be on the page, so that reading it is not wasted.
-		cur.atLargeRecord = m.walker.Bytes() > m.walkBudget.bytesRead && string(m.nameSuffix()) > cur.bound
+		cur.atLargeRecord = m.walker.Bytes() > m.largeBytes && string(m.nameSuffix()) > cur.bound
 		if cur.atLargeRecord || m.isWalkBudgetSpent(m.recordsRead-records, m.bytesRead-read, len(m.mem.refs)-names, len(m.mem.found)-found) {
 			cur.bound = string(m.nameSuffix())
 			cur.recordsRead += m.recordsRead - records
@@ -184,12 +187,14 @@ func (m *pageMerger) visitRecord(index int) (bound string, end bool, err error) 
 	case m.seenBuckets[string(entry)]:
 		return m.nameRange.boundAfter(string(entry)), false, nil
 	}
-	versions, live, err := m.readVersions(index)
-	if err != nil || !live {
+
+	start := len(m.mem.found)
+	found, belongs, err := m.appendPayload(append(m.mem.found, entry...), index)
+	if err != nil || !belongs {
+		m.mem.found = found[:start]
 		return "", false, err
 	}
-	start := len(m.mem.found)
-	m.mem.found = append(append(m.mem.found, entry...), versions...)
+	m.mem.found = found
 	m.mem.refs = append(m.mem.refs, entryRef{start, start + len(entry), len(m.mem.found)})
 	if m.seenBuckets == nil {
 		return "", false, nil
@@ -197,21 +202,6 @@ func (m *pageMerger) visitRecord(index int) (bound string, end bool, err error) 
 	e := string(entry)
 	m.seenBuckets[e] = true
 	return m.nameRange.boundAfter(e), false, nil
-}
-
-// readVersions reports whether the current record belongs on the page, which normally means that it
-// is live. In mode keysWithVersions every key belongs there, and readVersions also returns its
-// versions. It returns a refusalError for a corrupt record.
-func (m *pageMerger) readVersions(index int) (versions []byte, live bool, err error) {
-	if m.req.mode != keysWithVersions {
-		live, err = m.isLive(index)
-		return nil, live, err
-	}
-	m.bytesRead += m.walker.Bytes()
-	if versions, err = m.walker.Versions(); err != nil {
-		return nil, false, m.corruptRecordError(index)
-	}
-	return versions, true, nil
 }
 
 // finishPage sorts the collected entries and adds as many to the page as fit. Unless all partitions
@@ -224,10 +214,7 @@ func (m *pageMerger) finishPage(bound string, done bool) response {
 		if !done && string(e) >= bound {
 			break
 		}
-		m.add(e)
-		if m.req.mode == keysWithVersions {
-			m.names = wire.AppendBytes(m.names, found[r.end:r.versionsEnd])
-		}
+		m.add(e, found[r.end:r.payloadEnd])
 		last := i == len(refs)-1
 		if !last && (len(m.names) >= m.req.pageBytes || m.req.maxNames > 0 && m.count >= uint64(m.req.maxNames)) {
 			if past := m.nameRange.boundAfter(string(e)); done || past < bound {

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 
@@ -24,7 +25,8 @@ func TestAssignOwners(t *testing.T) {
 	for range 300 {
 		away := rnd.IntN(32) &^ (1 << 2) // This node is always usable.
 		v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
-		c := &coveragePlan{assigned: map[uint16][]int{}}
+		c := &run{view: v, coordinator: &Coordinator{cfg: Config{View: func() *cluster.View { return v }}}, nVals: []int{3}}
+		c.assigned, c.Gaps, c.buckets = make([][]int, 64), coverage.Gaps{}, func() []props.Properties { return nil }
 		failed := map[uint16][]int{}
 		for p := range all {
 			c.readSets = append(c.readSets, []readSet{{Cover: coverage.Of(r.ReadOwners(uint16(p), 3)), isEqual: rnd.IntN(3) > 0}})
@@ -34,8 +36,10 @@ func TestAssignOwners(t *testing.T) {
 			failed[p] = append(failed[p], m)
 			c.recordFailure(event{owner: m, failed: []uint16{p}})
 		}
-		groups, gaps := c.assignOwners(v, all)
-		missing := gaps.Partitions()
+		if _, err := c.checkGaps(all); err != nil {
+			t.Fatal(err)
+		}
+		groups, missing := c.assignOwners(v, all, false), c.Gaps.Partitions()
 		who := map[uint16][]int{}
 		for _, g := range groups {
 			for _, p := range g.partitions {
@@ -63,16 +67,16 @@ func TestAssignOwners(t *testing.T) {
 				t.Errorf("partition %d, merge=%v: %v are assigned, %v are usable", p, merge, asked, able)
 			}
 		}
-		if again, _ := c.assignOwners(v, all); len(again) > 0 && len(missing) == 0 {
+		if again := c.assignOwners(v, all, false); len(again) > 0 && len(missing) == 0 {
 			t.Errorf("assigned again: %v", again)
 		}
 	}
-	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}
+	c := &coveragePlan{assigned: make([][]int, 64), readSets: make([][]readSet, 64)}
 	v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r)}
 	for p := range c.readSets {
 		c.readSets[p] = []readSet{{Cover: coverage.Of(r.ReadOwners(uint16(p), 3)), isEqual: true}}
 	}
-	groups, _ := c.assignOwners(v, all)
+	groups := c.assignOwners(v, all, false)
 	for _, g := range groups {
 		if n := len(g.partitions); n < 11 || n > 15 {
 			t.Errorf("member %d has %d of 64 partitions", g.member, n)

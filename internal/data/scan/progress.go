@@ -1,38 +1,57 @@
 package scan
 
 import (
-	"errors"
+	"cmp"
 	"maps"
 	"slices"
 
 	"cartwheel/ring"
 )
 
-// errRingChanged stops a run whose plan was made for an older ring.
-var errRingChanged = errors.New("scan: the ring has changed")
-
-// progress records how far a listing has advanced in each partition. It refers to no member, so the
-// listing can resume from it under another ring.
+// progress records how far a read has advanced in each partition. It refers to no member, so the
+// read can resume from it under another ring.
 type progress struct {
 	positions []position // by partition
 	remaining int        // number of names still wanted, or -1 for all
 
-	replication ring.Replication // the cluster's N when the listing started
+	replication    ring.Replication // the cluster's N when the read started
+	reservedBytes  int              // what Query.Reserve has granted
+	hintsPerStream int              // the limit in the latest window of hints, or 0 for none
 }
 
-// A position is a listing's progress in one partition. All names below from have been visited.
+// A position is a read's progress in one partition. All names below from have been visited.
 type position struct {
 	from string
 	done bool
 }
 
-// newProgress returns the progress of a listing that has not started. limit is the maximum number
-// of names, and 0 means no limit.
-func newProgress(partitions, limit int) *progress {
-	if limit == 0 {
-		limit = -1
+// newProgress returns the progress of a read that has not started.
+func newProgress(r *ring.Ring, s *selection) *progress {
+	p := &progress{positions: make([]position, r.Partitions()), remaining: cmp.Or(s.Limit, -1), replication: r.Replication()}
+	for i := range p.positions {
+		p.positions[i].done = s.partition != nil && int(*s.partition) != i
 	}
-	return &progress{positions: make([]position, partitions), remaining: limit}
+	return p
+}
+
+// unfinished returns the partitions that are not done, in ascending order.
+func (p *progress) unfinished() []uint16 {
+	partitions := make([]uint16, 0, len(p.positions))
+	for i, pos := range p.positions {
+		if !pos.done {
+			partitions = append(partitions, uint16(i))
+		}
+	}
+	return partitions
+}
+
+// lowestPosition returns the lowest bound at which any of the partitions continues. There must be at least one.
+func (p *progress) lowestPosition(partitions []uint16) string {
+	lowest := p.positions[partitions[0]].from
+	for _, q := range partitions {
+		lowest = min(lowest, p.positions[q].from)
+	}
+	return lowest
 }
 
 // recordPage advances the positions past a sequential page that was requested for the given

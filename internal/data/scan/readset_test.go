@@ -18,9 +18,9 @@ import (
 
 func TestChooseReadSet(t *testing.T) {
 	t.Parallel()
-	at := func(sum RootHash) ReplicaState { return ReplicaState{RootHashes: map[int][]RootHash{3: {sum}}} }
-	down := ReplicaState{Unresponsive: true}
-	unread := func(sum RootHash) ReplicaState { s := at(sum); s.hintsErr = ErrMalformed; return s }
+	at := func(sum RootHash) MemberState { return MemberState{RootHashes: map[int][]RootHash{3: {sum}}} }
+	down := MemberState{Unresponsive: true}
+	unread := func(sum RootHash) MemberState { s := at(sum); s.DataLoss = "marks the owner of unread hints"; return s }
 	type choice struct {
 		members  []int
 		merge    bool
@@ -30,37 +30,43 @@ func TestChooseReadSet(t *testing.T) {
 	all := func(enough int, members ...int) choice { return choice{members, true, enough} }
 	for _, c := range []struct {
 		what     string
-		standing []ReplicaState
+		standing []MemberState
 		hinted   bool
 		want     choice
 	}{
-		{"n=1", []ReplicaState{at(HashUnknown)}, false, anyOf(0)},
-		{"n=1, with hints", []ReplicaState{at(1)}, true, all(1, 0)},
-		{"n=1, down", []ReplicaState{down}, false, choice{required: 1}},
-		{"n=2, one down", []ReplicaState{at(1), down}, false, anyOf(0)},
-		{"n=2, different", []ReplicaState{at(1), at(2)}, false, all(1, 0, 1)},
-		{"n=3, equal", []ReplicaState{at(1), at(1), at(1)}, false, anyOf(0, 1, 2)},
-		{"n=3, empty", []ReplicaState{at(0), at(0), at(0)}, false, anyOf(0, 1, 2)},
-		{"n=3, equal, with hints", []ReplicaState{at(1), at(1), at(1)}, true, all(2, 0, 1, 2)},
-		{"n=3, two equal and one down", []ReplicaState{at(1), down, at(1)}, false, anyOf(0, 2)},
-		{"n=3, one down, with hints", []ReplicaState{at(1), down, at(1)}, true, all(2, 0, 2)},
-		{"n=3, one differs", []ReplicaState{at(1), at(2), at(1)}, false, all(2, 0, 1, 2)},
-		{"n=3, one has no sum", []ReplicaState{at(1), at(1), at(HashUnknown)}, false, all(2, 0, 1, 2)},
-		{"n=3, none has a sum", []ReplicaState{at(HashUnknown), at(HashUnknown), at(HashUnknown)}, false, all(2, 0, 1, 2)},
-		{"n=3, two different", []ReplicaState{at(1), at(2), down}, false, all(2, 0, 1)},
-		{"n=3, one left", []ReplicaState{at(1), down, down}, false, choice{required: 2}},
-		{"n=3, one left, with hints", []ReplicaState{at(1), down, down}, true, choice{required: 2}},
-		{"n=3, one down and one recovering", []ReplicaState{at(1), at(HashRecovering), down}, false, choice{required: 2}},
-		{"n=3, unread hints for one", []ReplicaState{at(1), at(1), unread(2)}, false, all(2, 0, 1, 2)},
-		{"n=3, unread hints for two", []ReplicaState{unread(1), unread(1), at(1)}, false, choice{required: 2}},
-		{"n=3, unread hints for one, and one down", []ReplicaState{unread(1), at(1), down}, false, choice{required: 2}},
-		{"n=5, three equal", []ReplicaState{at(1), down, at(1), down, at(1)}, false, anyOf(0, 2, 4)},
-		{"n=5, two left", []ReplicaState{at(1), down, at(1), down, down}, false, choice{required: 3}},
+		{"n=1", []MemberState{at(HashUnknown)}, false, anyOf(0)},
+		{"n=1, with hints", []MemberState{at(1)}, true, all(1, 0)},
+		{"n=1, down", []MemberState{down}, false, choice{required: 1}},
+		{"n=2, one down", []MemberState{at(1), down}, false, anyOf(0)},
+		{"n=2, different", []MemberState{at(1), at(2)}, false, all(1, 0, 1)},
+		{"n=3, equal", []MemberState{at(1), at(1), at(1)}, false, anyOf(0, 1, 2)},
+		{"n=3, empty", []MemberState{at(0), at(0), at(0)}, false, anyOf(0, 1, 2)},
+		{"n=3, equal, with hints", []MemberState{at(1), at(1), at(1)}, true, all(2, 0, 1, 2)},
+		{"n=3, two equal and one down", []MemberState{at(1), down, at(1)}, false, anyOf(0, 2)},
+		{"n=3, one down, with hints", []MemberState{at(1), down, at(1)}, true, all(2, 0, 2)},
+		{"n=3, one differs", []MemberState{at(1), at(2), at(1)}, false, all(2, 0, 1, 2)},
+		{"n=3, one has no sum", []MemberState{at(1), at(1), at(HashUnknown)}, false, all(2, 0, 1, 2)},
+		{"n=3, none has a sum", []MemberState{at(HashUnknown), at(HashUnknown), at(HashUnknown)}, false, all(2, 0, 1, 2)},
+		{"n=3, two different", []MemberState{at(1), at(2), down}, false, all(2, 0, 1)},
+		{"n=3, one left", []MemberState{at(1), down, down}, false, choice{required: 2}},
+		{"n=3, one left, with hints", []MemberState{at(1), down, down}, true, choice{required: 2}},
+		{"n=3, one down and one recovering", []MemberState{at(1), at(HashRecovering), down}, false, choice{required: 2}},
+		{"n=3, unread hints for one", []MemberState{at(1), at(1), unread(2)}, false, all(2, 0, 1, 2)},
+		{"n=3, unread hints for two", []MemberState{unread(1), unread(1), at(1)}, false, choice{required: 2}},
+		{"n=3, unread hints for one, and one down", []MemberState{unread(1), at(1), down}, false, choice{required: 2}},
+		{"n=5, three equal", []MemberState{at(1), down, at(1), down, at(1)}, false, anyOf(0, 2, 4)},
+		{"n=5, two left", []MemberState{at(1), down, at(1), down, down}, false, choice{required: 3}},
 	} {
 		owners := []int{0, 1, 2, 3, 4}[:len(c.standing)]
-		set := chooseReadSet(make([]ring.Member, 5), coverage.Of(owners), c.standing, 3, 0, c.hinted)
+		members, hints := testRing(t, 5, 1, 3).Members(), hintState{areFound: c.hinted}
+		for m, state := range c.standing {
+			if state.DataLoss != "" {
+				hints.unreadFor = append(hints.unreadFor, members[m].UUID)
+			}
+		}
+		set := chooseReadSet(members, coverage.Of(owners), c.standing, 3, 0, hints)
 		got := choice{required: set.Required}
-		if set.needsMerge() {
+		if set.IsCovered() && !set.isEqual {
 			got = all(set.Required, set.Readable...)
 		} else if set.isEnough() {
 			got = anyOf(set.Readable...)

@@ -179,7 +179,7 @@ func TestIncompleteError(t *testing.T) {
 		for name, q := range queries {
 			got, err := list(c.newCoordinator(), q)
 			var incompleteErr *IncompleteError
-			if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Total != 16 || len(got) > 0 {
+			if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Gaps.Partitions(), lost) || incompleteErr.Total != 16 || len(got) > 0 {
 				t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
 				continue
 			}
@@ -188,7 +188,7 @@ func TestIncompleteError(t *testing.T) {
 			}
 		}
 		gap := coverage.Of([]int{0, 1, 2}).Without(0, "b").Without(1, "a")
-		e := newIncompleteError(coverage.Gaps{9: gap, 3: gap, 5: gap, 4: gap}, 16)
+		e := &IncompleteError{coverage.Gaps{9: gap, 3: gap, 5: gap, 4: gap}, 16}
 		if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: a; b; a complete list needs 2 owners of each partition"; e.Error() != want {
 			t.Errorf("%v, want %s", e, want)
 		}

@@ -4,59 +4,48 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/claims"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
-// Store gives access to the names of the local records.
+// Store gives access to the local records. [LocalStore] implements it.
 type Store interface {
-	// Names calls read on the caller's goroutine with a Walker over a snapshot, and returns read's
-	// error.
-	Names(read func(Walker) error) error
-	// AwaitWrites blocks until new snapshots include all writes that were submitted before the call.
-	AwaitWrites() error
+	// Walk calls read on the caller's goroutine with a Walker over a snapshot, and returns read's
+	// error. The Walker has the hints for the owner hintsFor, or the local records if that is "".
+	// Walk returns an error if the hints must not be served.
+	Walk(hintsFor string, read func(Walker) error) error
+	// Get returns the objects of the first names, at least one. It stops at maxBytes, or if the disk is slow.
+	Get(partitions []uint16, names []string, maxBytes int, onDiskWait func()) ([]vclock.Object, error)
+	// HintOwners returns the UUIDs of the owners for which there are hints.
+	HintOwners() []string
 }
-
-const pageTime = 50 * time.Millisecond
-
-// A page that waits for the disk, or that has taken slowPageTime, no longer counts towards
-// ServerConfig.MaxConcurrent, unless there are already maxSlowPages such pages.
-const (
-	slowPageTime = 4 * pageTime
-	maxSlowPages = 32
-)
-
-// maxQueueTime is below the default of Config.PageTimeout, so that a coordinator does not take a busy member for an
-// unresponsive one.
-const maxQueueTime = 4 * time.Second
-
-var errBusy = errors.New("the node is busy with too many other lists")
 
 // ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
 	View          func() *cluster.View // returns nil before the ring is known
 	IsUnavailable func(uint16) bool    // whether the local replica of a partition is recovering or stale
 	Store         Store
-	// Hints is like Store.Names for the hints that this node stores for an owner. It returns an error
-	// if the hints must not be served.
-	Hints func(owner string, read func(Walker) error) error
+	// FindHits fills a page from a local index.
+	FindHits func(*HitPage) error
 
-	// MaxConcurrent limits the number of pages that are built at once. The default is half of the
+	// MaxConcurrent limits the number of pages of lists that are built at once. The default is half of the
 	// CPUs, and at least 1, which leaves the other half for client requests.
 	MaxConcurrent int
-	// MaxWaiting limits the number of queued requests. Further requests get a busy response, which
+	// MaxWaiting limits the number of queued requests in each lane. Further requests get a busy response, which
 	// the coordinator retries. The default is 1024.
 	MaxWaiting int
 
-	// A page ends when it reaches pageTime or one of the following limits, so that a listing over
+	// A page ends when it reaches pageTime or one of the following limits, so that a list over
 	// many tombstones still gets timely responses. A merged page reads at least one record of each
 	// partition, unless that record is large.
 	PageRecords int   // records read; default 50,000
@@ -72,160 +61,186 @@ func (c ServerConfig) WithDefaults() ServerConfig {
 	return c
 }
 
-// Server serves pages of local names to coordinators, including the one on this node. It is safe
+// A backup asks for several partitions at once, and a short page would make a small block in its file.
+const (
+	concurrentRecordPages = 8
+	recordPageTime        = time.Second
+)
+
+// Server serves pages of the local records to coordinators, including the one on this node. It is safe
 // for concurrent use.
 type Server struct {
-	cfg     ServerConfig
-	slots   chan struct{} // semaphore for the pages that are being built
-	waiting atomic.Int64
-	scratch sync.Pool // of *scratch
-
-	slowSlots chan struct{} // replaces slots for the slow pages
-	active    activePages
-
-	awaitTurn     chan struct{} // held during Store.AwaitWrites
-	awaitsStarted atomic.Uint64 // numbers the calls of Store.AwaitWrites
-	lastAwaitDone uint64        // the number of the latest successful call; guarded by awaitTurn
+	cfg                     ServerConfig
+	lists, queries, backups *lane
+	scratch                 sync.Pool // of *scratch
+	active                  activePages
 
 	pages, busy atomic.Uint64
 }
 
+// NewServer returns a server for the local records.
+func NewServer(cfg ServerConfig) *Server {
+	cfg = cfg.WithDefaults()
+	s := &Server{cfg: cfg}
+	s.lists = newLane(cfg.MaxConcurrent, cfg.MaxWaiting)
+	s.queries = newLane(max(2, cfg.MaxConcurrent), cfg.MaxWaiting)
+	s.backups = newLane(concurrentRecordPages, cfg.MaxWaiting)
+	s.scratch.New = func() any { return new(scratch) }
+	return s
+}
+
+// pageEndpoint holds the grace period, so that revalidation cannot finish between the walk and the handler's final check.
+var pageEndpoint = rpc.RawEndpoint{
+	Kind: cluster.KindRangePage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute, HoldGrace: true,
+	Request: rpc.Bytes(), Response: rpc.Bytes(),
+}
+
+// Register registers the endpoints through which coordinators read this node.
+func (s *Server) Register(server *rpc.Server) {
+	pageEndpoint.Handle(server, func(ctx context.Context, _ string, request []byte) ([]byte, error) {
+		return s.Serve(ctx, request)
+	})
+	idleEndpoint.Handle(server, func(_ context.Context, _ string, request []byte) (time.Duration, error) {
+		return s.IdleTime(request)
+	})
+	fetchEndpoint.Handle(server, s.serveFetch)
+	s.registerForPrevious(server)
+}
+
 // ServerStats counts the requests of a Server since its creation.
 type ServerStats struct {
-	Pages uint64 // requests served, including refusals
+	Pages uint64 // requests for the pages of lists that were served, including refusals
 	Busy  uint64 // requests rejected because the queue was full or slow
 }
 
 // Stats returns the current counters. It does not block.
 func (s *Server) Stats() ServerStats { return ServerStats{s.pages.Load(), s.busy.Load()} }
 
-// NewServer returns a server for the local records.
-func NewServer(cfg ServerConfig) *Server {
-	cfg = cfg.WithDefaults()
-	s := &Server{cfg: cfg, slots: make(chan struct{}, cfg.MaxConcurrent), awaitTurn: make(chan struct{}, 1)}
-	s.slowSlots = make(chan struct{}, maxSlowPages)
-	s.scratch.New = func() any { return new(scratch) }
-	return s
-}
+// HasWaitingPages reports whether any page of a list waits for a slot.
+func (s *Server) HasWaitingPages() bool { return s.lists.waiting.Load() > 0 }
 
 // Serve handles one encoded page request. It waits for a free slot, and then works for at most
 // pageTime plus the time to enter each partition. If MaxWaiting requests are already waiting,
 // or if no slot becomes free within maxQueueTime, it responds that the node is busy. It returns an
 // error if the request is malformed, ctx is done or the store is closed. A refusal is not an error,
 // but part of the response.
-func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
+func (s *Server) Serve(ctx context.Context, payload []byte) (encoded []byte, err error) {
 	req, err := decodeRequest(payload)
 	if err != nil {
 		return nil, err
 	}
-	switch err := s.acquireSlot(ctx, &req); {
-	case errors.Is(err, errBusy):
-		s.busy.Add(1)
-		return (&response{status: statusBusy}).encode(), nil
-	case err != nil:
-		return nil, err
-	}
 
-	page := &activePage{request: payload, slot: concurrent.HoldSlot(s.slots, s.slowSlots, slowPageTime), start: time.Now()}
-	defer page.slot.Release()
+	err = s.servePage(ctx, &req, payload, func(resp *response) { encoded = resp.encode() })
+	return encoded, err
+}
+
+// servePage implements Serve for a decoded request. The response is valid only during the call of use.
+func (s *Server) servePage(ctx context.Context, req *request, payload []byte, use func(*response)) error {
+	lane := s.laneOf(req.mode)
+	slot, err := lane.enter(ctx)
+	if errors.Is(err, errBusy) {
+		s.busy.Add(1)
+		use(&response{status: statusBusy})
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
+
+	page := &activePage{request: payload, slot: slot, start: time.Now()}
 	s.active.add(page)
 	defer s.active.remove(page)
 
-	s.pages.Add(1)
+	if lane == s.lists {
+		s.pages.Add(1)
+	}
 	mem := s.scratch.Get().(*scratch)
 	defer s.scratch.Put(mem)
-	resp, err := s.buildResponse(&req, mem, page)
-	if err != nil {
-		return nil, err
+
+	resp, err := s.buildResponse(req, mem, page)
+	if err == nil {
+		use(&resp)
 	}
-	return resp.encode(), nil // encode copies the names out of mem.
+	return err
 }
 
-// acquireSlot waits until the page may be built. Unless it fails, the caller must then receive from s.slots.
-func (s *Server) acquireSlot(ctx context.Context, req *request) error {
-	defer s.waiting.Add(-1)
-	if s.waiting.Add(1) > int64(s.cfg.MaxWaiting) {
-		return errBusy
+func (s *Server) laneOf(m mode) *lane {
+	switch m {
+	case indexHits:
+		return s.queries
+	case records:
+		return s.backups
 	}
-
-	// A write that other replicas have acknowledged may still be queued in the local store. A client that writes and then
-	// lists must see that write, so the first page of a stream waits for the queue. It holds no slot meanwhile, because
-	// the node could otherwise serve only one list per slot and commit.
-	if req.firstPage && req.hintsFor == "" {
-		if err := s.awaitWrites(ctx); err != nil {
-			return err
-		}
-	}
-
-	select {
-	case s.slots <- struct{}{}:
-		return nil
-	case <-time.After(maxQueueTime):
-		return errBusy
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// awaitWrites returns after a call of Store.AwaitWrites that started later than awaitWrites itself. Concurrent requests share
-// such a call, because each call ends a batch of the store's writes.
-func (s *Server) awaitWrites(ctx context.Context) error {
-	startedEarlier := s.awaitsStarted.Load()
-	select {
-	case s.awaitTurn <- struct{}{}:
-		defer func() { <-s.awaitTurn }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if s.lastAwaitDone > startedEarlier {
-		return nil
-	}
-
-	number := s.awaitsStarted.Add(1)
-	if err := s.cfg.Store.AwaitWrites(); err != nil {
-		return err
-	}
-	s.lastAwaitDone = number
-	return nil
+	return s.lists
 }
 
 // buildResponse returns the requested page, or a refusal.
-func (s *Server) buildResponse(req *request, mem *scratch, page *activePage) (resp response, err error) {
+func (s *Server) buildResponse(req *request, mem *scratch, page *activePage) (response, error) {
 	cost := budget{time: pageTime, records: s.cfg.PageRecords, bytesRead: s.cfg.PageRead}
-	read := func(w Walker) error {
-		resp, err = buildPage(req, w, cost, mem, page)
-		return err
+	if req.mode == records {
+		cost.time = recordPageTime
 	}
-	if req.hintsFor != "" {
-		// A hint is valid under every ring, and the node need not own its partition.
-		err = s.cfg.Hints(req.hintsFor, read)
-		return resp, err
+	builder := newPageBuilder(req, cost, mem, page)
+
+	if req.hintsFor != "" { // A hint is valid under every ring, and the node need not own its partition.
+		return builder.walk(s.cfg.Store)
 	}
-	if resp := s.checkRequest(req); resp != nil {
-		return *resp, nil
+
+	v := s.cfg.View()
+	if refusal := s.checkRequest(v, req); refusal != nil {
+		return *refusal, nil
 	}
-	if err := s.cfg.Store.Names(read); err != nil {
-		return response{}, err
+
+	var resp response
+	var err error
+	if req.mode == indexHits {
+		resp, err = builder.findHits(v.At(req.ringVersion), s.cfg.FindHits)
+	} else {
+		builder.isMisplaced = misplacedUnder(v, req)
+		resp, err = builder.walk(s.cfg.Store)
 	}
+
 	// Check again. A partition that is recovering now may have been incomplete during the walk, and
 	// a partition that has moved to other owners may have been deleted.
-	if resp := s.checkRequest(req); resp != nil {
-		return *resp, nil
+	if refusal := s.checkRequest(s.cfg.View(), req); refusal != nil {
+		return *refusal, nil
 	}
-	return resp, nil
+	return resp, err
+}
+
+// misplacedUnder returns a function that recognizes the records of a page whose reads this node does
+// not serve, and which therefore miss writes and deletes. It returns nil if there can be none.
+func misplacedUnder(v *cluster.View, req *request) func(name string) bool {
+	if req.mode != records || len(v.Levels) < 2 {
+		return nil
+	}
+
+	r := v.At(req.ringVersion)
+	self := v.SelfIn(r)
+	return func(name string) bool { return !slices.Contains(r.ReadOwners(req.partitions[0], v.N(name)), self) }
+}
+
+// isHiddenRecord reports whether a page in mode records omits the named record.
+func (p *pageBuilder) isHiddenRecord(name []byte) bool {
+	return claims.IsClaim(string(name)) || p.isMisplaced != nil && p.isMisplaced(string(name))
 }
 
 // checkRequest returns a refusal if this node must not serve the request, and nil otherwise. It
 // checks ownership under the ring version of the request.
-func (s *Server) checkRequest(req *request) *response {
-	v := s.cfg.View()
+func (s *Server) checkRequest(v *cluster.View, req *request) *response {
 	if v == nil {
 		return &response{status: statusRefused, reason: "the node has not joined a cluster yet"}
 	}
+
 	r := v.At(req.ringVersion)
-	if r == nil {
+	switch {
+	case r == nil:
 		return &response{status: statusRefused, reason: "the node has a different ring version"}
+	case req.mode == records && req.placement != v.Placement:
+		return &response{status: statusRefused, reason: "the node has different n_val settings in its bucket properties"}
 	}
+
 	if list := s.refusedPartitions(r, v.SelfIn(r), req); len(list) > 0 {
 		return &response{refused: list}
 	}
@@ -237,9 +252,9 @@ func (s *Server) checkRequest(req *request) *response {
 // in r. A future owner is still receiving the data, and a former owner may soon miss writes.
 func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list []refusal) {
 	for i, p := range req.partitions {
-		isUnreadOwner := r.Also() != nil && r.Also().Owns(self, p, req.nVal)
+		isUnreadOwner := req.asUnreadOwner && r.Also() != nil && r.Also().Owns(self, p, req.nVal)
 		switch {
-		case req.asUnreadOwner && isUnreadOwner: // The coordinator expects an incomplete copy.
+		case isUnreadOwner: // The coordinator expects an incomplete copy.
 		case !slices.Contains(r.ReadOwners(p, req.nVal), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.IsUnavailable(p):
@@ -249,9 +264,37 @@ func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list [
 	return list
 }
 
-// PageEndpoint requests one page of a member's names. [Server.Serve] is its handler. It holds the
-// grace period, so that revalidation cannot finish between the walk and the handler's final check.
-var PageEndpoint = rpc.RawEndpoint{
-	Kind: cluster.KindListPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute, HoldGrace: true,
-	Request: rpc.Bytes(), Response: rpc.Bytes(),
+// ReadPartitions calls read in the lane of queries. It fails unless this node may serve the partitions,
+// both before and after the call. read should call onDiskWait if it finds that it waits for the disk.
+func (s *Server) ReadPartitions(ctx context.Context, ringVersion uint64, nVal int, partitions []uint16, read func(onDiskWait func()) error) error {
+	slot, err := s.queries.enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
+
+	req := &request{ringVersion: ringVersion, nVal: nVal, partitions: partitions}
+	if refusal := s.checkRequest(s.cfg.View(), req); refusal != nil {
+		return refusal.toError(req)
+	}
+	if err := read(slot.Yield); err != nil {
+		return err
+	}
+	if refusal := s.checkRequest(s.cfg.View(), req); refusal != nil {
+		return refusal.toError(req)
+	}
+	return nil
+}
+
+// toError returns an error if the response to req has no page, and nil otherwise.
+func (resp *response) toError(req *request) error {
+	switch {
+	case resp.status == statusBusy:
+		return errBusy
+	case resp.status == statusRefused:
+		return errors.New(resp.reason)
+	case len(resp.refused) > 0:
+		return fmt.Errorf("partition %d: %s", req.partitions[resp.refused[0].index], resp.refused[0].reason)
+	}
+	return nil
 }

@@ -87,9 +87,9 @@ type hookedStore struct {
 	afterWalk func()
 }
 
-func (d hookedStore) Names(read func(Walker) error) error {
+func (d hookedStore) Walk(hintsFor string, read func(Walker) error) error {
 	defer d.afterWalk()
-	return d.Store.Names(read)
+	return d.Store.Walk(hintsFor, read)
 }
 
 // A partition that starts recovering while a page is being built is refused.
@@ -99,7 +99,7 @@ func TestServerRefusesPartitionThatStartsRecovering(t *testing.T) {
 		for _, mode := range []mode{keysSequential, keysSorted, countKeys} {
 			_, m, q := newServerFixture(t)
 			q.mode = mode
-			m.server.cfg.Store = hookedStore{m.store, func() { m.recovering[9] = true }}
+			m.server.cfg.Store = hookedStore{memberStore{m}, func() { m.recovering[9] = true }}
 			if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 2 || a.count != 0 || a.decodedNames != "" {
 				t.Errorf("mode %d: %+v", mode, a)
 			}
@@ -115,7 +115,7 @@ func TestServerIsBounded(t *testing.T) {
 		c.newCoordinator()
 		m := c.members[0]
 		for range maxSlowPages {
-			m.server.slowSlots <- struct{}{}
+			m.server.lists.slowSlots <- struct{}{}
 		}
 		m.store.blocked = make(chan struct{})
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -200,15 +200,13 @@ func TestPagesOverLargeRecords(t *testing.T) {
 
 // The only replica builds one page at a time, and 128 clients each send three lists.
 func TestBurstOfShortListsSucceeds(t *testing.T) {
-	for name, test := range map[string]struct{ commit, walk, longest time.Duration }{
+	for name, test := range map[string]struct{ walk, longest time.Duration }{
 		"lists are served in order": {walk: 10 * time.Millisecond, longest: 1280 * time.Millisecond},
-		"lists share a slow commit": {commit: 200 * time.Millisecond, longest: 600 * time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 1, 4, 1)
 			c.put(ring.Key{Bucket: "b", Key: "k"}, 0, true)
 			c.server.MaxConcurrent = 1
-			c.members[0].store.commitTime = test.commit
 			c.members[0].store.walkTime = test.walk
 			co := c.newCoordinator()
 
@@ -232,8 +230,8 @@ func TestBurstOfShortListsSucceeds(t *testing.T) {
 func TestSlowQueueIsReportedAsBusyBeforeThePageTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, m, q := newServerFixture(t)
-		for range cap(m.server.slots) {
-			m.server.slots <- struct{}{}
+		for range cap(m.server.lists.slots) {
+			m.server.lists.slots <- struct{}{}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), Config{}.WithDefaults().PageTimeout)
 		defer cancel()
@@ -267,31 +265,11 @@ func TestSmallPagesStaySmall(t *testing.T) {
 	})
 }
 
-// A wait that is already in flight may not include the writes that preceded a later request.
-func TestRequestsShareOnlyALaterWaitForWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, m, _ := newServerFixture(t)
-		m.store.commitTime = time.Second
-		start := time.Now()
-
-		var requests sync.WaitGroup
-		for i, want := range []time.Duration{time.Second, 2 * time.Second, 2 * time.Second} {
-			requests.Go(func() {
-				if err := m.server.awaitWrites(t.Context()); err != nil || time.Since(start) != want {
-					t.Errorf("request %d ended after %v, want %v: %v", i, time.Since(start), want, err)
-				}
-			})
-			time.Sleep(time.Millisecond)
-		}
-		requests.Wait()
-	})
-}
-
 // The store must learn the whole prefix, or it would pass the delete markers of other keys.
 func TestPageConfinesItsWalker(t *testing.T) {
 	w := &fakeWalker{s: new(fakeStore)}
 	req := request{mode: keysSorted, bucket: "b", prefix: "p", partitions: []uint16{0}}
-	_, err := buildPage(&req, w, budget{}, new(scratch), nil)
+	_, err := buildPage(&req, w, budget{})
 	if want := (ring.Key{Bucket: "b", Key: "p"}).Name(); err != nil || w.prefix != want {
 		t.Errorf("the prefix is %q, want %q: %v", w.prefix, want, err)
 	}

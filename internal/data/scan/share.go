@@ -2,7 +2,7 @@ package scan
 
 import "math"
 
-// A listing with a limit asks each stream only for its share of the names, and the stream then
+// A read with a limit asks each stream only for its share of the names, and the stream then
 // pauses. If the merge uses up any share, all streams resume together and ask for the whole limit.
 // Shares that are too small therefore cost one more round trip, and never change the result.
 
@@ -12,18 +12,24 @@ const (
 	// name that the merge must see beyond the last name that it takes from a stream.
 	shareDeviations = 4
 	spareNames      = 3
-	// recordsPerLiveKey allows for the deleted keys in a stream of mode keysWithVersions.
+	// recordsPerLiveKey allows for the deleted keys in a stream that has them.
 	recordsPerLiveKey = 4
-	// bytesPerSharedName sizes the first page, so that a share of typical names needs one request.
-	bytesPerSharedName = 64
 )
+
+// typicalRowBytes sizes the first page, so that a share of typical rows needs one request.
+func (m mode) typicalRowBytes() int {
+	if m.hasValues() {
+		return 1 << 10
+	}
+	return 64
+}
 
 // shareOfLimit returns how many names a stream almost certainly needs to deliver at most, if it reads
 // the given fraction of the partitions. Keys are hashed to partitions, so the stream's part of the
 // first limit keys has a binomial distribution, however similar their names are.
 func shareOfLimit(limit int, fraction float64, m mode) int {
 	expected := float64(limit) * fraction
-	if m == keysWithVersions {
+	if m.hasDeleted() {
 		expected *= recordsPerLiveKey
 	}
 
@@ -39,9 +45,9 @@ func namesPerWalk(maxNames, partitions int) int {
 	return min(maxNames, int(average+math.Sqrt(average))+1)
 }
 
-// assignShare gives an unstarted stream its share of the names that the listing still wants.
+// assignShare gives an unstarted stream its share of the names that the read still wants.
 func (s *stream) assignShare() {
-	fraction := float64(len(s.partitions)) / float64(s.run.view.Ring.Partitions())
+	fraction := float64(len(s.partitions)) / float64(len(s.run.open))
 	s.shareLeft = shareOfLimit(s.run.remaining, fraction, s.mode)
 }
 
@@ -50,17 +56,6 @@ func (s *stream) spendShare(names int) (isComplete bool) {
 	hadShare := s.shareLeft > 0
 	s.shareLeft = max(0, s.shareLeft-names)
 	return hadShare && s.shareLeft == 0
-}
-
-// awaitResume blocks until the merge needs more than the shares. It returns false if the run was
-// cancelled.
-func (s *stream) awaitResume() bool {
-	select {
-	case <-s.run.resumed:
-		return true
-	case <-s.run.ctx.Done():
-		return false
-	}
 }
 
 // resumeStreams ends the current and future pauses of the run's streams.

@@ -101,8 +101,8 @@ func TestSharesNeedOneRoundTripAndFewRecords(t *testing.T) {
 
 				t.Logf("%d members, %d lists of %d keys: %d round trips and %d requests; each list has %d records and %d seeks",
 					members, lists, limit, trips, c.requestCount(), read/lists, seeks/lists)
-				if trips != lists || c.requestCount() != lists*members {
-					t.Error("want one round trip, and one request to each member")
+				if trips != lists || c.requestCount() > lists*max(1, members-2) {
+					t.Error("want one round trip, and one request to each of as few members as have all partitions")
 				}
 				if read/lists > 2*(partitions+limit) || seeks/lists > 3*partitions {
 					t.Error("the members have read too much")
@@ -116,14 +116,14 @@ func TestSharesNeedOneRoundTripAndFewRecords(t *testing.T) {
 func TestSharesThatAreTooSmallAddOneRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 8, 8, 8) // Each member lists one partition.
-		for i := range 4000 {
+		for i := range 8000 {
 			k := numberedKey(i)
-			if isCrowded := c.ring.Partition(k.Name()) < 3; isCrowded || i > 2000 {
+			if isCrowded := c.ring.Partition(k.Name()) < 3; isCrowded || i > 4000 {
 				c.put(k, 0, true)
 			}
 		}
 
-		if trips := c.countRoundTrips(t, Query{Bucket: "b", Limit: 600}); trips != 2 {
+		if trips := c.countRoundTrips(t, Query{Bucket: "b", Limit: 1200}); trips != 2 {
 			t.Errorf("%d round trips, want 2", trips)
 		}
 	})
@@ -145,7 +145,7 @@ func TestSharesAfterTheDeadline(t *testing.T) {
 	for share, wantComplete := range map[int]bool{20: true, 60: true, 1000: false} {
 		req.maxNames = share
 		noTime := budget{records: 1 << 20, bytesRead: 1 << 30}
-		resp, err := buildPage(&req, &fakeWalker{s: c.members[0].store}, noTime, new(scratch), nil)
+		resp, err := buildPage(&req, &fakeWalker{s: c.members[0].store}, noTime)
 		if isComplete := int(resp.count) == share; err != nil || isComplete != wantComplete {
 			t.Errorf("%d of %d names, %v", resp.count, share, err)
 		}
@@ -208,7 +208,7 @@ func TestSharesKeepSkewedPagesComplete(t *testing.T) {
 				case n > 1 && m == victim && victimCalls.Add(1)%2 == 0:
 					failed.Add(1)
 					return errors.New("connection reset")
-				case !req.firstPage && req.maxNames == limit:
+				case req.from != "" && req.maxNames == limit:
 					resumed.Add(1)
 				}
 				return nil

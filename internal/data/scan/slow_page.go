@@ -23,9 +23,9 @@ import (
 // pollsPerTimeout is how often a coordinator asks during one Config.PageTimeout.
 const pollsPerTimeout = 5
 
-// IdleEndpoint takes an encoded page request, and returns the result of [Server.IdleTime].
-var IdleEndpoint = rpc.Endpoint[[]byte, time.Duration]{
-	Kind: cluster.KindListIdle, Data: rpc.NoObjects, Request: rpc.Bytes(), Response: rpc.JSON[time.Duration](),
+// idleEndpoint takes an encoded page request, and returns the result of [Server.IdleTime].
+var idleEndpoint = rpc.Endpoint[[]byte, time.Duration]{
+	Kind: cluster.KindRangeIdle, Data: rpc.NoObjects, Request: rpc.Bytes(), Response: rpc.JSON[time.Duration](),
 }
 
 var errNoProgress = errors.New("the node has made no progress with such a page")
@@ -99,7 +99,7 @@ func (c *Coordinator) extendWhileProgressing(ctx context.Context, member string,
 		for {
 			askedAt := time.Now()
 			// After an error, the timeout stays as it is, and the page's own request reports the failure.
-			if idle, err := c.cfg.FetchIdleTime(ctx, member, request); err == nil {
+			if idle, err := idleEndpoint.Call(ctx, c.cfg.Call, member, request); err == nil {
 				rpc.PostponeTimeout(ctx, askedAt.Add(c.cfg.PageTimeout-idle))
 			}
 			if timeutil.Sleep(ctx, interval) != nil {

@@ -3,6 +3,7 @@ package scan
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -18,13 +19,13 @@ func abandonPagesAtTimeout(t *testing.T, l *Coordinator) {
 	var handlers sync.WaitGroup
 	t.Cleanup(handlers.Wait)
 
-	serve := l.cfg.FetchPage
-	l.cfg.FetchPage = func(ctx context.Context, member string, payload []byte) ([]byte, error) {
+	serve := l.cfg.Call
+	l.cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 		var page []byte
 		done := make(chan error, 1)
 		handlers.Go(func() {
 			var err error
-			page, err = serve(ctx, member, payload)
+			page, err = serve(ctx, member, kind, payload)
 			done <- err
 		})
 
@@ -71,7 +72,14 @@ func TestPageTimeoutCountsFromTheLastProgress(t *testing.T) {
 				l := c.newCoordinator()
 				abandonPagesAtTimeout(t, l)
 				if tc.idleTime != nil {
-					l.cfg.FetchIdleTime = tc.idleTime
+					call := l.cfg.Call
+					l.cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+						if kind != cluster.KindRangeIdle {
+							return call(ctx, member, kind, payload)
+						}
+						idle, err := tc.idleTime(ctx, member, payload)
+						return fmt.Append(nil, int64(idle)), err
+					}
 				}
 
 				start := time.Now()
@@ -117,7 +125,7 @@ func TestPageThatWaitsForTheDiskDoesNotBlockOtherLists(t *testing.T) {
 			}
 
 			slow.Wait()
-			if s := c.members[0].server; len(s.slots)+len(s.slowSlots)+len(s.active.pages) != 0 {
+			if s := c.members[0].server; len(s.lists.slots)+len(s.lists.slowSlots)+len(s.active.pages) != 0 {
 				t.Error("a finished page still has a slot")
 			}
 		})

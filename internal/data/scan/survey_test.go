@@ -2,9 +2,11 @@ package scan
 
 import (
 	"testing"
+	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
+	"cartwheel/storage"
 )
 
 // The size of a member's state depends on the partitions that have data.
@@ -14,10 +16,10 @@ func TestReplicaStateAsRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &StateService{
-		View:       func() *cluster.View { return &cluster.View{Ring: r} },
-		HintOwners: func() []string { return nil },
-		NValsHash:  func() uint64 { return 1 },
+	s := &Surveyor{
+		View:           func() *cluster.View { return &cluster.View{Ring: r} },
+		HintedReplicas: func() ([]storage.HintedReplica, time.Duration) { return nil, 0 },
+		NValsHash:      func() uint64 { return 1 },
 		RootHash: func(p uint16, _ int) (uint64, bool) {
 			if p%300 == 1 {
 				return uint64(p), true
@@ -26,8 +28,8 @@ func TestReplicaStateAsRuns(t *testing.T) {
 		},
 		IsUnavailable: func(p uint16) bool { return p == 9 || p >= 4094 },
 	}
-	resp := s.localState(stateRequest{NVals: []int{3}})
-	if state := resp.toReplicaState(); state.rootHash(3, 301) != 301 || state.rootHash(3, 4095) != HashRecovering {
+	resp := s.localState(Question{NVals: []int{3}})
+	if state := resp.toMemberState(); state.RootHash(3, 301) != 301 || state.RootHash(3, 4095) != HashRecovering {
 		t.Error("the runs do not give the member's state")
 	}
 	if size := len(resp.HashRuns[3]); size > 500 {

@@ -1,20 +1,19 @@
 package scan
 
-import (
-	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/coverage"
-)
+import "cartwheel/internal/data/coverage"
 
 // chooseUnreadOwners replaces chooseReadSets in a query with UnreadOwners. It finishes the partitions
 // that have no unread owners. It needs neither hints nor hashes, because the query only adds
-// to an ordinary listing.
-func (r *run) chooseUnreadOwners(v *cluster.View) {
+// to an ordinary list.
+func (r *run) chooseUnreadOwners() {
+	v := r.view
 	r.readSets = make([][]readSet, v.Ring.Partitions())
 	for p := range r.readSets {
-		owners := coverage.UnreadOwners(v.Ring, uint16(p), r.query.N, r.query.Zone)
+		owners := coverage.UnreadOwners(v.Ring, uint16(p), r.N, r.Zone)
 		r.readSets[p] = []readSet{{Cover: coverage.Of(owners)}}
 		if len(owners) == 0 {
 			r.positions[p].done = true
 		}
 	}
+	r.open = r.unfinished()
 }

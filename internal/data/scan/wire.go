@@ -25,24 +25,26 @@ const (
 	// it. minPageBytes is the smallest page size that a request may specify.
 	maxPageBytes = 256 << 10
 	minPageBytes = 1 << 10
+	// valuePageFactor raises maxPageBytes for a page with values, which may also exceed its size by one object.
+	valuePageFactor = 4
 	// maxResponseBytes exceeds the size of any valid page. A name has up to 8 KiB, and each version
 	// of an object takes about 50 bytes without its value.
 	maxResponseBytes = maxPageBytes + 512<<10
-	// maxPagePartitions limits the partitions in one request, because each merged partition costs a
-	// seek.
+	// maxPagePartitions limits the partitions in a request for names, because each merged partition
+	// costs a seek.
 	maxPagePartitions = 256
 	// maxNameBytes limits each string in a request. It allows for bounds, which are slightly longer
 	// than names.
 	maxNameBytes   = 16 << 10
 	maxReasonBytes = 256 // limits the reason in a refusal
 	maxN           = 1 << 31
+	maxPartitions  = 1 << 16
 )
 
 // A request asks a member for one page of names from some of its partitions. The strings may
 // contain arbitrary bytes.
 type request struct {
 	mode          mode
-	firstPage     bool   // whether this is the first page of a stream
 	ringVersion   uint64 // the coordinator's ring version
 	nVal          int    // the n_val under which the member must own the partitions
 	typ           string
@@ -56,13 +58,20 @@ type request struct {
 	hintsFor      string // if not empty, the page lists the member's hints for the owner with this UUID
 	scanTime      int64  // the coordinator's time, which decides what has expired
 	asUnreadOwner bool   // the member owns the partitions in the placement that serves no reads
+	placement     uint64 // in mode records: the coordinator's View.Placement
+	terms         Terms  // in mode indexHits
+}
+
+func (req *request) indexTarget() IndexTarget {
+	return IndexTarget{[]byte(req.typ), []byte(req.bucket), []byte(req.terms.Field), req.terms.Index, req.nVal}
 }
 
 // encode returns the wire format of the request. Integers are unsigned varints, and strings are
 // prefixed with their length.
 //
-//	request = format mode firstPage ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* hintsFor?
+//	request = format mode 0x00 ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* extra? hintsFor?
 //	format  = 0x02 scanTime | 0x03 scanTime
+//	extra   = placement | field index visibility low high regex withObjects
 func (req *request) encode() []byte {
 	size := 64 + len(req.typ) + len(req.bucket) + len(req.prefix) + len(req.start) + len(req.from) + 3*len(req.partitions)
 	b := make([]byte, 0, size)
@@ -72,7 +81,7 @@ func (req *request) encode() []byte {
 		b = append(b, formatWithTime)
 	}
 	b = binary.AppendUvarint(b, uint64(req.scanTime))
-	b = wire.AppendBool(append(b, byte(req.mode)), req.firstPage)
+	b = append(b, byte(req.mode), 0)
 	b = binary.AppendUvarint(b, req.ringVersion)
 	b = binary.AppendUvarint(b, uint64(max(req.nVal, 0)))
 	b = binary.AppendUvarint(b, uint64(req.pageBytes))
@@ -84,14 +93,29 @@ func (req *request) encode() []byte {
 	for _, p := range req.partitions {
 		b = binary.AppendUvarint(b, uint64(p))
 	}
+	switch req.mode {
+	case records:
+		b = binary.BigEndian.AppendUint64(b, req.placement)
+	case indexHits:
+		b = req.terms.append(b)
+	}
 	if req.hintsFor != "" {
 		b = wire.AppendBytes(b, req.hintsFor)
 	}
 	return b
 }
 
-// decodeRequest decodes a request. It accepts only the canonical encoding, and its errors wrap
-// [ErrMalformed].
+func (t Terms) append(b []byte) []byte {
+	b = wire.AppendBytes(b, t.Field)
+	b = binary.BigEndian.AppendUint64(b, t.Index)
+	b = wire.AppendUint(b, int(t.Visibility))
+	for _, s := range []string{t.Low, t.High, t.Regex} {
+		b = wire.AppendBytes(b, s)
+	}
+	return wire.AppendBool(b, t.WithObjects)
+}
+
+// decodeRequest decodes a request. Its errors wrap [ErrMalformed].
 func decodeRequest(b []byte) (req request, err error) {
 	d, format := newDecoder(b, formatForUnreadOwner)
 	req.asUnreadOwner = format == formatForUnreadOwner
@@ -100,15 +124,15 @@ func decodeRequest(b []byte) (req request, err error) {
 	}
 	req.scanTime = int64(d.Uint(math.MaxInt64))
 	req.mode = mode(d.Uint(uint64(numModes) - 1))
-	req.firstPage = d.Bool()
+	d.Bool() // [cluster.PreviousRelease] marks the first page of a stream.
 	req.ringVersion = d.Uint(1<<64 - 1)
 	req.nVal = int(d.Uint(maxN))
-	req.pageBytes = int(d.Uint(maxPageBytes))
+	req.pageBytes = int(d.Uint(valuePageFactor * maxPageBytes))
 	req.maxNames = int(d.Uint(maxN))
 	for _, s := range []*string{&req.typ, &req.bucket, &req.prefix, &req.start, &req.from} {
 		*s = d.readString(maxNameBytes)
 	}
-	count := d.Uint(maxPagePartitions)
+	count := d.Uint(req.mode.maxPartitions())
 	if req.pageBytes < minPageBytes || count == 0 || req.mode == bucketNames && req.bucket != "" {
 		d.Fail("empty request")
 	}
@@ -116,9 +140,15 @@ func decodeRequest(b []byte) (req request, err error) {
 	for range count {
 		req.partitions = append(req.partitions, uint16(d.Uint(1<<16-1)))
 	}
+	switch req.mode {
+	case records:
+		req.placement = d.Uint64()
+	case indexHits:
+		req.terms = Terms{d.Text(), d.Uint64(), uint8(d.Uint(math.MaxUint8)), d.Text(), d.Text(), d.Text(), d.Bool()}
+	}
 	if d.Len() > 0 {
-		if req.hintsFor = d.readString(maxNameBytes); req.hintsFor == "" {
-			d.Fail("the request asks for hints, but does not name their owner")
+		if req.hintsFor = d.readString(maxNameBytes); req.hintsFor == "" || req.mode == indexHits {
+			d.Fail("the request asks for hints without an owner, or for their index entries")
 		}
 	}
 	if err := d.End(); err != nil {
@@ -151,13 +181,13 @@ type response struct {
 	// refused lists the refused partitions in ascending order. If there are any, the response
 	// contains no page, and the coordinator repeats the request without them.
 	refused []refusal
-	// finished is the number of leading partitions in the request that are complete. The listing of
+	// finished is the number of leading partitions in the request that are complete. The read of
 	// the others continues at the bound from.
 	finished int
 	from     string
 	count    uint64 // number of names; in mode countKeys, the names themselves are not sent
-	// names contains the names, each prefixed with its length and, in mode keysWithVersions,
-	// followed by its versions. The sender sets names, and decodeResponse returns the same bytes in
+	// names contains the names, each prefixed with its length and, in some modes,
+	// followed by a payload. The sender sets names, and decodeResponse returns the same bytes in
 	// decodedNames.
 	names        []byte
 	decodedNames string
@@ -186,9 +216,9 @@ func truncateReason(text string) string {
 }
 
 // decodeResponse decodes and validates the response to req, so that a faulty peer cannot cause an
-// endless or unsorted listing. The result does not alias b.
+// endless or unsorted read. The result does not alias b.
 func decodeResponse(b []byte, req *request) (resp response, err error) {
-	if len(b) > maxResponseBytes {
+	if len(b) > maxResponseBytes && !req.mode.hasValues() {
 		return response{}, fmt.Errorf("%w: a page of %d bytes", ErrMalformed, len(b))
 	}
 	d, _ := newDecoder(b, formatVersion)
@@ -244,7 +274,7 @@ func (resp *response) validateNames(req *request) error {
 	found, last := uint64(0), ""
 	for rest := resp.decodedNames; rest != ""; found++ {
 		name, tail, ok := cutName(rest)
-		if ok && req.mode == keysWithVersions {
+		if ok && req.mode.hasPayloads() {
 			_, tail, ok = cutName(tail)
 		}
 		if !ok || req.mode == countKeys {

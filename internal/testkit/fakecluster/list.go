@@ -2,6 +2,7 @@ package fakecluster
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -36,6 +37,23 @@ func (c *Cluster) Count(ctx context.Context, q scan.Query) (int64, error) {
 		return 0, c.OnList(ctx, q, nil)
 	}
 	return int64(len(c.Names(q))), ctx.Err()
+}
+
+// Rows is like a sorted List. Its rows have no objects, so the caller must read each key.
+func (c *Cluster) Rows(ctx context.Context, q scan.Query, visit func([]scan.Row) error) error {
+	q.Sorted = true
+	return c.List(ctx, q, func(names []string) error {
+		rows := make([]scan.Row, len(names))
+		for i, name := range names {
+			rows[i].Key = name
+		}
+		return visit(rows)
+	})
+}
+
+// Load is never needed, because the rows have no versions that a read could miss.
+func (c *Cluster) Load(context.Context, scan.Query, string) (vclock.Object, error) {
+	return vclock.Object{}, errors.ErrUnsupported
 }
 
 // Names returns the keys or buckets that match the query, without its limit.

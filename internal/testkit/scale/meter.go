@@ -29,7 +29,7 @@ var classNames = map[Class]string{
 	Class(cluster.KindDocument): "document fetch", Class(cluster.KindDocumentPush): "document push",
 	Class(cluster.KindBallot): "ring ballot", Class(cluster.KindChangeProgress): "membership poll",
 	Class(cluster.KindRead): "read", Class(cluster.KindMerge): "merge", Class(cluster.KindForward): "forward",
-	Class(cluster.KindReplicaState): "replica state", Class(cluster.KindListPage): "list page",
+	Class(cluster.KindRangeState): "replica state", Class(cluster.KindRangePage): "list page",
 	Class(cluster.KindOwnership): "ownership", Class(cluster.KindHealthReport): "health report",
 	Class(cluster.KindConsoleStatus): "status", Class(cluster.KindProbe): "probe",
 	Class(cluster.KindRoots): "anti-entropy roots", Class(cluster.KindEndSession): "anti-entropy end",

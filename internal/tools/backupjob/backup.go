@@ -73,9 +73,7 @@ func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
 // are requested with gaps allowed. A short outage therefore still results in a complete backup.
 func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (p page, err error) {
 	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
-	if j.Strict {
-		query.Set("strict", "true")
-	}
+	query.Set("strict", strconv.FormatBool(j.Strict))
 	acceptsGaps := j.degraded.Load()
 	if acceptsGaps {
 		query.Set("partial", "true")

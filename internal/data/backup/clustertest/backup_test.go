@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
@@ -146,7 +147,7 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		}
 		nodes[down].Stop()
 		dir := filepath.Join(env.Dir, "resumed")
-		nodetest.WantErrorWith(t, m.BackupJob().Backup(t.Context(), dir, ""), "n_val 1: member "+nodes[down].Config.Name)
+		nodetest.WantErrorWith(t, m.BackupJob().Backup(t.Context(), dir, ""), "member "+nodes[down].Config.Name+" is down; this concerns the buckets with n_val 1")
 		nodetest.WantErrorWith(t, m.BackupJob().Restore(t.Context(), dir), "unfinished")
 		nodes[down] = env.Start(nodes[down].Config)
 		env.Await("the node to reconnect", func() bool { return nodetest.AllConnected(nodes) })
@@ -237,15 +238,23 @@ func TestRestoreAfterReaping(t *testing.T) {
 				if advanceOnKind.CompareAndSwap(int64(kind), 0) {
 					epoch.Add(1)
 				}
-				if kind == cluster.KindBackupFetch && held.Load() == 0 {
+				if kind == cluster.KindRestoreFetch && held.Load() == 0 {
 					t.Error("replicas were read without blocking reaping")
+				}
+				return m.Peers.Call(ctx, member, kind, payload)
+			}
+		})
+		m.ReconfigureLists(func(cfg *scan.Config) {
+			cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+				if advanceOnKind.CompareAndSwap(int64(kind), 0) {
+					epoch.Add(1)
 				}
 				return m.Peers.Call(ctx, member, kind, payload)
 			}
 		})
 		m.Put("reaped", "r")
 		m.Put("deleted", "d")
-		advanceOnKind.Store(int64(cluster.KindBackupScan))
+		advanceOnKind.Store(int64(cluster.KindRangePage))
 		early, _ := m.BackUp("early", "")
 		late, _ := m.BackUp("late", "")
 		name := ring.Key{Bucket: "b", Key: "reaped"}.Name()
@@ -265,7 +274,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 			}
 		}
 		m.RestoreFrom(early, backup.Options{}, "deleted:1 reaped:1")
-		advanceOnKind.Store(int64(cluster.KindBackupFetch))
+		advanceOnKind.Store(int64(cluster.KindRestoreFetch))
 		m.RestoreFrom(late, backup.Options{}, "deleted:1 reaped:1")
 		m.RestoreFrom(late+".cwb", backup.Options{DryRun: true}, "reaped:1")
 		m.RestoreFrom(late+".cwb", backup.Options{Revive: true}, "revived:1")

@@ -37,7 +37,7 @@ func failFetches(m *nodetest.Node, successes int64, owners ...*nodetest.Node) {
 		call := cfg.Call
 		cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			count, mayFail := fetches[member]
-			if mayFail && kind == cluster.KindBackupFetch && count.Add(1) > successes {
+			if mayFail && kind == cluster.KindRestoreFetch && count.Add(1) > successes {
 				return nil, errors.New("the disk has failed")
 			}
 			return call(ctx, member, kind, payload)

@@ -247,6 +247,6 @@ func TestScansOrderNValsByTheirReplicas(t *testing.T) {
 		env.CutApart(owners[:2], owners[2:])
 		wantScan(owners[3], "/buckets?buckets=true", "", `"b"`)
 		path := fmt.Sprint("/backup?partition=", owners[3].StorageKey("k").Partition)
-		nodetest.WantContains(t, owners[3].Want(http.StatusServiceUnavailable, "GET", path, ""), "n_val 3:")
+		nodetest.WantContains(t, owners[3].Want(http.StatusServiceUnavailable, "GET", path, ""), "the buckets with n_val 3")
 	})
 }

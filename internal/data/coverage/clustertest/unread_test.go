@@ -2,16 +2,14 @@ package clustertest
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // With one replica per zone, a zone's fallback node can acknowledge a write alone.
-func TestScansWarnOnlyOfZonesInTheirScope(t *testing.T) {
+func TestScansFailOnlyForZonesInTheirScope(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		_, east, west := startPerZone(env, 2, 1, 1)
@@ -24,17 +22,18 @@ func TestScansWarnOnlyOfZonesInTheirScope(t *testing.T) {
 		for _, test := range []struct {
 			via   *nodetest.Node
 			path  string
-			warns bool
+			fails bool
 		}{
 			{owner, keysPath, true},
 			{east[0], keysPath, false},
 			{east[0], keysPath + "&scope=cluster", true},
 			{east[0], "/backup?partition=0", true},
 		} {
-			warning := test.via.Want(http.StatusOK, "GET", test.path, "").Header.Get("X-Cartwheel-Warning")
-			if strings.Contains(warning, coverage.MissedWritesWarning) != test.warns {
-				t.Errorf("%s in the zone %s has the warning %q", test.path, test.via.Config.Zone, warning)
+			if !test.fails {
+				test.via.Want(http.StatusOK, "GET", test.path, "")
+				continue
 			}
+			nodetest.WantContains(t, test.via.Want(http.StatusServiceUnavailable, "GET", test.path, ""), "enough for a write quorum")
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 func TestQueryFailsWhenItsIndexChanges(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
-		for i := range 3 { // Each value fills one of the smallest pages.
-			m.Put(fmt.Sprint("k", i), `{"f":"t"}`+strings.Repeat(" ", 20_000))
+		for i := range 3 { // After a value that is larger than a page, no page is fetched ahead.
+			m.Put(fmt.Sprint("k", i), `{"f":"t"}`+strings.Repeat(" ", 200_000))
 		}
 		const path = "/buckets/b/index/f_bin/t?"
 		for _, change := range []string{`{"indexes":null}`, `{"indexes":{"f_bin":"/g"}}`} {

@@ -35,12 +35,12 @@ func startThreeZones(env *nodetest.Env) (nodes []*nodetest.Node, isolate func())
 func TestQueryDuringZoneOutage(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, isolate := startThreeZones(env)
-		want := func(keys, warning string) {
+		want := func(keys, end string) {
 			t.Helper()
 			for _, m := range nodes[:4] {
 				resp := m.Want(http.StatusOK, "GET", taggedPath+"?partial=true", "")
-				if resp.Body != `{"keys":[`+keys+"]}\n" || resp.Header.Get("X-Cartwheel-Warning") != warning {
-					t.Errorf("%s: got %v, want the keys %s and the warning %q", m.Config.Name, resp, keys, warning)
+				if !strings.HasPrefix(resp.Body, `{"keys":[`+keys+"]"+end) {
+					t.Errorf("%s: got %v, want the keys %s and then %q", m.Config.Name, resp, keys, end)
 				}
 			}
 		}
@@ -48,40 +48,41 @@ func TestQueryDuringZoneOutage(t *testing.T) {
 		isolate()
 		putTagged(nodes[0], "d", "e")
 		nodes[0].Delete("b")
-		// The isolated zone acknowledges this write with an owner and a fallback node, which is the reason for the warning.
+		// The isolated zone acknowledges this write with an owner and a fallback node, which is the reason for the gaps.
 		putTagged(nodes[4], "hidden")
-		want(`"a","c","d","e"`, index.UncertainWarning)
+		want(`"a","c","d","e"`, `,"gaps":[`)
 		nodetest.WantContains(t, nodes[0].Want(http.StatusServiceUnavailable, "GET", taggedPath, ""), "ask for partial results")
 
 		env.Net.HealAll()
 		env.AwaitInSync(nodes)
-		want(`"a","c","d","e","hidden"`, "")
+		want(`"a","c","d","e","hidden"`, "}")
 	})
 }
 
-func TestPartialQueryHasGapsIfItIsTooLateToWarn(t *testing.T) {
+// The query has compared all replicas before the outage, so any of them can take over.
+func TestQueryStaysCompleteIfAZoneFailsMeanwhile(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, isolate := startThreeZones(env)
 		// The long keys fill several small pages on each member.
 		putTagged(nodes[0], nodetest.NumberedKeys(strings.Repeat("k", 4000), 100)...)
 		term, _ := terms.Parse(terms.Binary, "t")
-		q := index.Query{Type: ring.DefaultType, Bucket: "b", Field: "f_bin", Low: term, High: term, Gaps: coverage.Gaps{},
-			Reserve: func(int) bool { return false }, Warn: func(text string) { t.Errorf("a late warning: %s", text) }}
-		// Successive queries prefer different members, and only a query that reads the third zone notices its outage.
-		for range nodes {
-			isolateOnce := sync.OnceFunc(isolate)
-			err := nodes[0].Indexes().Query(t.Context(), q, func([]index.Hit) error {
+		q := index.Query{Type: ring.DefaultType, Bucket: "b", Field: "f_bin", Low: term, High: term,
+			Reserve: func(int) bool { return false }}
+
+		for _, m := range nodes[:2] { // Successive queries prefer different members.
+			isolateOnce, hits := sync.OnceFunc(isolate), 0
+			err := m.Indexes().Query(t.Context(), q, func(batch []index.Hit) error {
 				isolateOnce()
+				hits += len(batch)
 				return nil
 			})
-			nodetest.Must(t, err)
-			if len(q.Gaps) > 0 {
-				return
+			if err != nil || hits != 100 {
+				t.Errorf("%s: %d hits, %v", m.Config.Name, hits, err)
 			}
+
 			env.Net.HealAll()
 			env.AwaitInSync(nodes)
 		}
-		t.Error("no query has reported gaps")
 	})
 }
 

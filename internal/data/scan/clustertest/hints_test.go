@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/scan"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
+	"cartwheel/storage"
 )
 
 // wantListedAndSaved checks that every kind of list, and a backup, have exactly these keys at each node.
@@ -145,12 +145,9 @@ func TestListsAndBackupsReadManyHints(t *testing.T) {
 	})
 }
 
-// interceptBackupCalls replaces the node's backup service with one that calls other members through
-// call.
+// interceptBackupCalls makes the node's range reads call other members through call.
 func interceptBackupCalls(m *nodetest.Node, call cluster.Call) {
-	m.ReconfigureBackups(func(cfg *backup.Config) {
-		cfg.Call = call
-	})
+	m.ReconfigureLists(func(cfg *scan.Config) { cfg.Call = call })
 }
 
 // A hint is delivered after the owners have reported equal sums, and before its fallback reports.
@@ -160,13 +157,22 @@ func TestBackupFindsAHintThatIsDeliveredMeanwhile(t *testing.T) {
 		env.Await("the Merkle trees", func() bool {
 			return !slices.ContainsFunc(nodes[:3], func(m *nodetest.Node) bool { _, ok := m.AntiEntropy.Sum(0, 3); return !ok })
 		})
-		m := nodes[0]
+		m, hinted := nodes[0], nodetest.NewObject(1, 1, false)
+		nodetest.PauseRepair(nodes, true)
+		nodes[3].MergeLocally("k", nodes[1].Self().UUID, hinted)
 		var deliver sync.Once
 		interceptBackupCalls(m, func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if member == nodes[3].Self().UUID {
 				deliver.Do(func() {
 					time.Sleep(100 * time.Millisecond)
-					env.StoreObject(ring.Key{Bucket: "b", Key: "k"}, nodetest.NewObject(1, 1, false), nodes[1])
+					env.StoreObject(ring.Key{Bucket: "b", Key: "k"}, hinted, nodes[1])
+
+					key, dropped := m.StorageKey("k"), make(chan error, 1)
+					key.Hint = nodes[1].Self().UUID
+					nodes[3].Store.Drop(storage.Drop{Key: key, Digest: hinted.Digest(), Done: func(_ bool, err error) { dropped <- err }})
+					if err := <-dropped; err != nil {
+						t.Error(err)
+					}
 				})
 			}
 			return m.Peers.Call(ctx, member, kind, payload)
@@ -200,6 +206,6 @@ func TestUnreadableHintsAreNotIgnored(t *testing.T) {
 		resp := nodes[2].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys?keys=true", "")
 		nodetest.WantContains(t, resp, "the hints for member "+nodes[1].Config.Name+" could not be read")
 		err := nodes[2].BackupJob().Backup(t.Context(), t.TempDir(), "")
-		nodetest.WantErrorWith(t, err, "because the hints for it on member "+nodes[3].Config.Name)
+		nodetest.WantErrorWith(t, err, "could not be read (member "+nodes[3].Config.Name)
 	})
 }

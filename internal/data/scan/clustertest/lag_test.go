@@ -108,7 +108,7 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 		env.Net.Pause(nodes[1].Host())
 		for _, q := range append(nodetest.KeyQueries, scan.Query{}) {
 			got, err := nodes[2].ListNames(q, nil)
-			if lack, ok := errors.AsType[*scan.IncompleteError](err); !ok || len(lack.Partitions) != 16 || len(got) > 0 ||
+			if lack, ok := errors.AsType[*scan.IncompleteError](err); !ok || len(lack.Gaps) != 16 || len(got) > 0 ||
 				!strings.Contains(err.Error(), "member n1 ") || !strings.Contains(err.Error(), "member n2 ") {
 				t.Errorf("%+v: %d names, %v", q, len(got), err)
 			}

@@ -62,12 +62,12 @@ func TestLists(t *testing.T) {
 		q := scan.Query{Bucket: "narrow", N: 1}
 		_, err := nodes[0].ListNames(q, nil)
 		var lack *scan.IncompleteError
-		if !errors.As(err, &lack) || len(lack.Partitions) == 0 || len(lack.Partitions) >= 16 || lack.Total != 16 {
+		if !errors.As(err, &lack) || lack.Gaps.AreCovered() || lack.Total != 16 {
 			t.Errorf("%+v: %v", q, err)
 		}
-		for _, partition := range lack.Partitions {
-			if nodes[0].View().Ring.Owns(nodes[0].View().Self, partition, 1) {
-				t.Errorf("partition %d is named, which the node has itself", partition)
+		for partition, gap := range lack.Gaps { // The node that is down may have hints for any partition.
+			if nodes[0].View().Ring.Owns(nodes[0].View().Self, partition, 1) != gap.IsCovered() {
+				t.Errorf("partition %d has the gap %+v", partition, gap)
 			}
 		}
 		page := nodes[0].Want(http.StatusOK, "GET", "/metrics", "").Body

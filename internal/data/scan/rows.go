@@ -1,0 +1,188 @@
+package scan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"cartwheel/quorum"
+	"cartwheel/vclock"
+)
+
+// Row is a key with the merge of all its replicas and hints that were read.
+type Row struct {
+	Key string
+	// Object lacks its values unless HasValues is set. It is then missing altogether if the replicas were known to be equal.
+	Object    vclock.Object
+	HasValues bool // false for a large object, which must be read by itself so that its memory is accounted for
+
+	time     time.Time // all replicas were read after this time
+	agreeing int       // the owners that have exactly this version, or 0 if any owner that was read differs
+	owners   int       // the owners in the scope of the read
+	isLocal  bool      // the scope is one zone
+	isInGap  bool
+}
+
+// CanReplaceRead reports whether the row is as good as a read with the given quorums at the time now, and
+// whether its replicas need no read repair.
+func (r *Row) CanReplaceRead(now time.Time, levels ...quorum.Level) bool {
+	if !r.HasValues || r.isInGap { // A read in a gap would probably fail.
+		return r.HasValues
+	}
+
+	// A client may have renewed the value since it was read.
+	hasExpiredSince := func(s vclock.Sibling) bool { return s.Expiry > r.time.UnixMilli() && s.Expiry <= now.UnixMilli() }
+	if r.agreeing == 0 || slices.ContainsFunc(r.Object.Siblings, hasExpiredSince) {
+		return false
+	}
+
+	needsMoreOwners := func(l quorum.Level) bool {
+		if l == quorum.LevelQuorum || l == quorum.LevelLocalQuorum && r.isLocal {
+			return r.agreeing <= r.owners/2
+		}
+		return l < 0 || int(l) > r.agreeing
+	}
+	return r.agreeing == r.owners || !slices.ContainsFunc(levels, needsMoreOwners)
+}
+
+// AddTo merges the row of a read of q into the result of a quorum read, which does not see hints and
+// may have used fewer owners. It reports whether that result has lacked a write.
+func (r *Row) AddTo(ctx context.Context, read vclock.Object, lister Lister, q Query) (merged vclock.Object, wasMissed bool, err error) {
+	if r.Object.Missing() {
+		return read, false, nil
+	}
+
+	merged, _ = vclock.MergeOrLater(read, r.Object)
+	switch {
+	case merged.Digest() == read.Digest():
+		return read, false, nil
+	case r.HasValues:
+		return merged, true, nil
+	}
+
+	whole, err := lister.Load(ctx, q, r.Key)
+	merged, _ = vclock.MergeOrLater(read, whole)
+	return merged, true, err
+}
+
+// Rows implements [Lister].
+func (c *Coordinator) Rows(ctx context.Context, q Query, visit func([]Row) error) error {
+	return c.asList(ctx, func(ctx context.Context) error {
+		return c.read(ctx, selection{Query: q, mode: liveObjects}, func(r *run) error {
+			return r.mergeAll(&rowSink{run: r, visit: visit})
+		})
+	})
+}
+
+// rowSink passes the live objects of a merge to a visitor.
+type rowSink struct {
+	run   *run
+	visit func([]Row) error
+	batch []Row
+}
+
+func (s *rowSink) add(key string, copies []replicaCopy) (isAdded bool, err error) {
+	row, err := mergeCopies(key, copies)
+	if err != nil {
+		return false, err
+	}
+
+	r := s.run
+	if !row.Object.Missing() && !r.isLive(row.Object) {
+		return false, nil
+	}
+
+	p := r.partitionOf(key)
+	row.time = r.now
+	row.isLocal = r.Zone != ""
+	row.owners = r.readSets[p][0].owners
+	row.agreeing = r.countAgreeing(p, copies)
+	_, row.isInGap = r.Gaps[p]
+
+	s.batch = append(s.batch, row)
+	return true, nil
+}
+
+func (s *rowSink) flush() (dropped int, err error) {
+	err = s.visit(s.batch)
+	clear(s.batch)
+	s.batch = s.batch[:0]
+	return 0, err
+}
+
+// countAgreeing returns the number of owners that have a key's version, or 0 if any copy differs or is absent.
+func (r *run) countAgreeing(p uint16, copies []replicaCopy) int {
+	differs := func(c replicaCopy) bool { return c.payload != copies[0].payload && !isSameVersion(c, copies[0]) }
+	if slices.ContainsFunc(copies[1:], differs) || !r.isOnAllOwners(p, copies) {
+		return 0
+	}
+
+	if set := r.readSets[p][0]; set.isEqual {
+		return len(set.compared)
+	}
+	return len(r.assigned[p])
+}
+
+// isSameVersion compares two copies that mergeCopies has accepted. Equal versions can differ in the request ids that they remember.
+func isSameVersion(a, b replicaCopy) bool {
+	first, _, _ := a.decode()
+	second, _, _ := b.decode()
+	return first.Digest() == second.Digest()
+}
+
+// mergeCopies merges the objects or versions that the members have sent for a name.
+func mergeCopies(name string, copies []replicaCopy) (Row, error) {
+	row := Row{Key: name, HasValues: true}
+
+	for i, c := range copies {
+		if i > 0 && c.payload == copies[0].payload { // Most replicas are equal.
+			continue
+		}
+
+		o, hasValues, err := c.decode()
+		if err != nil {
+			return Row{}, fmt.Errorf("merge the replicas of %.64q: %w", name, err)
+		}
+
+		row.HasValues = row.HasValues && hasValues
+		if i == 0 {
+			row.Object = o
+		} else {
+			row.Object, _ = vclock.MergeOrLater(row.Object, o)
+		}
+	}
+	return row, nil
+}
+
+// withoutValues starts the payload of a large object, in the modes with objects. It is followed by
+// the object's versions in mode allObjects. No encoded object starts with this byte.
+const withoutValues = 0
+
+// decode returns the object in a payload, which may be missing.
+func (c replicaCopy) decode() (o vclock.Object, hasValues bool, err error) {
+	encoded := c.payload
+	hasValues = c.mode.hasValues()
+	if encoded != "" && encoded[0] == withoutValues {
+		encoded = encoded[1:]
+		hasValues = false
+	}
+
+	if encoded == "" && !c.mode.hasDeleted() {
+		return vclock.Object{}, false, nil
+	}
+	o, err = vclock.DecodeObject([]byte(encoded))
+	return o, hasValues, err
+}
+
+// appendVersions appends an object without its values. That is enough to merge the replicas of a
+// key, and to decide whether a read would return a value.
+func appendVersions(dst []byte, o vclock.Object) []byte {
+	stripped := o
+	stripped.Siblings = make([]vclock.Sibling, len(o.Siblings))
+	for i, s := range o.Siblings {
+		s.ContentType, s.Meta, s.Value = "", nil, nil
+		stripped.Siblings[i] = s
+	}
+	return stripped.Append(dst)
+}
