@@ -15,6 +15,7 @@ import (
 type (
 	IndexID       = derived.IndexID       // identifies an index, and must always stand for the same rule for computing entries
 	IndexEntry    = derived.IndexEntry    // one entry of an index
+	IndexEntries  = derived.Entries       // a stream of entries, or nil
 	Indexer       = derived.Indexer       // defines the indexes of a store
 	IndexState    = derived.IndexState    // the progress of an index's build
 	ChangeLogRule = derived.ChangeLogRule // defines the change logs of a store

@@ -34,11 +34,12 @@ type wordRules struct{}
 func (wordRules) Indexes() []IndexID    { return []IndexID{wordIndex} }
 func (wordRules) Scopes() []string      { return []string{testScope} }
 func (wordRules) ScopeOf(string) string { return testScope }
-func (wordRules) Entries(name string, o vclock.Object) (entries []IndexEntry) {
+func (wordRules) Entries(name string, o vclock.Object) IndexEntries {
+	var entries []IndexEntry
 	for _, word := range slices.Compact(slices.Sorted(strings.FieldsSeq(values(o)))) {
 		entries = append(entries, IndexEntry{Index: wordIndex, Key: word + "=" + name})
 	}
-	return entries
+	return slices.Values(entries)
 }
 
 func maintainDerived(t *testing.T, s *Store) *Store {
@@ -75,7 +76,7 @@ func wantEntries(t *testing.T, s *Store, names ...string) {
 	t.Helper()
 	found, err := indexedWords(s)
 	for _, name := range names {
-		for _, e := range (wordRules{}).Entries(name, mustGet(t, s, key(name))) {
+		for e := range (wordRules{}).Entries(name, mustGet(t, s, key(name))) {
 			if !found[e.Key] {
 				t.Fatalf("the entry %.40q is missing (%v)", e.Key, err)
 			}
@@ -107,7 +108,7 @@ func TestDerivedIndexAgainstAMap(t *testing.T) {
 		}
 		var keys []string
 		name := fmt.Sprint("k", i)
-		for _, e := range (wordRules{}).Entries(name, model[name]) {
+		for e := range (wordRules{}).Entries(name, model[name]) {
 			keys = append(keys, e.Key)
 		}
 		write(2)

@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/model/register"
 	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
@@ -47,8 +48,9 @@ func (s *Store) CanIngest() bool {
 // Merge. The copies must be in ascending order of name. Ingest blocks until those records are synced
 // to disk and reported to the observers. ctx only ends a wait for a compaction.
 //
-// It returns the other copies, which the caller must merge. Among those are large objects,
-// linearizable keys, and all copies if they are too few for a table or the disk is nearly full.
+// It returns the other copies, which the caller must merge. Among those are large objects, objects with
+// very many index entries, linearizable keys, and all copies if they are too few for a table or the
+// disk is nearly full.
 // After an error, any of the copies may have been stored.
 func (s *Store) Ingest(ctx context.Context, partition uint16, copies []Copy) (rest []Copy, err error) {
 	for i := 1; i < len(copies); i++ {
@@ -97,7 +99,19 @@ type ingestedRecord struct {
 	Copy
 	digest       uint64
 	indexEntries []IndexEntry
-	isSkipped    bool // the key has a newer entry, so the copy must be merged
+	indexBytes   int64 // the size of those entries
+	isSkipped    bool  // the key has a newer entry, so the copy must be merged
+}
+
+// listIndexEntries sets the entries of r, and reports whether they fit into maxBytes. indexer may be nil.
+func (r *ingestedRecord) listIndexEntries(indexer Indexer, maxBytes int64) (fits bool) {
+	var entries IndexEntries
+	if indexer != nil {
+		entries = indexer.Entries(r.Name, r.Object)
+	}
+
+	r.indexEntries, r.indexBytes, fits = derived.ListEntries(entries, maxBytes)
+	return fits
 }
 
 // takeCopies adds the leading copies to in, until it is full. It returns those among them that cannot
@@ -116,20 +130,17 @@ func (s *Store) takeCopies(in *ingestion, copies []Copy) (unfit, remaining []Cop
 		}
 
 		size := batchBytes(Key{Name: c.Name}, c.Object)
-		if !s.fitsTable(c, size) {
+		r := ingestedRecord{Copy: c}
+		if !s.fitsTable(c, size) || !r.listIndexEntries(in.indexer, s.db.Limits.TxnBytes) {
 			unfit = append(unfit, c)
 			continue
 		}
 
-		r := ingestedRecord{Copy: c, digest: c.Object.Digest()}
-		if in.indexer != nil {
-			r.indexEntries = in.indexer.Entries(c.Name, c.Object)
-		}
-
+		r.digest = c.Object.Digest()
 		in.records = append(in.records, r)
 		in.bytes += size
 		indexEntries += len(r.indexEntries)
-		derivedBytes += indexEntryBytes(r.indexEntries)
+		derivedBytes += r.indexBytes
 		if !c.Unlogged {
 			derivedBytes += int64(len(c.Name))
 		}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"slices"
 
 	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"
@@ -55,7 +56,7 @@ func (s *Store) applyIngest(b *batch, o *op) {
 
 func (in *ingestion) indexBytes() (n int64) {
 	for i := range in.records {
-		n += indexEntryBytes(in.records[i].indexEntries)
+		n += in.records[i].indexBytes
 	}
 	return n
 }
@@ -74,6 +75,11 @@ func (s *Store) provesRollback(in *ingestion) bool {
 // before the records, because surplus entries are harmless and missing ones are not.
 func (s *Store) writeIngestion(w *writer, o *op) error {
 	in := o.ingestion
+	if !s.updateIndexEntries(in) {
+		o.err = engine.ErrNotIngested
+		return nil
+	}
+
 	logs, err := s.derived.LogChanges(&w.Batch, len(in.records), in.nameToLog, in.versionToLog)
 	if err != nil {
 		return err
@@ -81,7 +87,7 @@ func (s *Store) writeIngestion(w *writer, o *op) error {
 	if err := s.derived.ClearPristine(&w.Batch); err != nil {
 		return err
 	}
-	if err := s.addIndexEntries(w, in); err != nil {
+	if err := w.addIndexEntries(in); err != nil {
 		return err
 	}
 	if err := w.Commit(); err != nil {
@@ -121,31 +127,33 @@ func (in *ingestion) versionToLog(i int) (version uint64, ok bool) {
 	return version, version != LoggedVersion(vclock.Object{})
 }
 
-// addIndexEntries adds the entries that the active indexer gives the records of in.
-func (s *Store) addIndexEntries(w *writer, in *ingestion) error {
-	indexer := s.derived.Indexer
-	if indexer == nil {
-		return nil
+// updateIndexEntries gives the records of in the entries of the active indexer. It reports whether
+// they still fit into a memtable (see takeCopies).
+func (s *Store) updateIndexEntries(in *ingestion) (fits bool) {
+	if in.indexer == s.derived.Indexer {
+		return true
 	}
 
+	budget := s.cfg.MemTableBytes
 	for i := range in.records {
 		r := &in.records[i]
-		if r.isSkipped {
+		if !r.listIndexEntries(s.derived.Indexer, budget) {
+			return false
+		}
+		budget -= r.indexBytes
+	}
+	return true
+}
+
+// addIndexEntries adds the entries of the records of in.
+func (w *writer) addIndexEntries(in *ingestion) error {
+	for i := range in.records {
+		r := &in.records[i]
+		if r.isSkipped || len(r.indexEntries) == 0 {
 			continue
 		}
-
-		entries := r.indexEntries
-		if indexer != in.indexer {
-			entries = indexer.Entries(r.Name, r.Object)
-		}
-		if len(entries) > 0 {
-			s.committing.start() // See writeIndexedRecord.
-		}
-
-		for _, e := range entries {
-			if err := derived.AddIndexEntry(&w.Batch, e); err != nil {
-				return err
-			}
+		if err := w.writeEntries(slices.Values(r.indexEntries), derived.AddIndexEntry); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -270,7 +270,7 @@ func (m *ingestModel) check() {
 		if logged[k.Name] != want.Digest() {
 			t.Fatalf("the change log lacks the last change of %s", k.Name)
 		}
-		for _, e := range (wordRules{}).Entries(k.Name, want) {
+		for e := range (wordRules{}).Entries(k.Name, want) {
 			if !words[e.Key] {
 				t.Fatalf("the index lacks %.40q; error: %v", e.Key, err)
 			}

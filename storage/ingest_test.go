@@ -337,8 +337,8 @@ const nameIndex = wordIndex + 1
 
 func (twoIndexRules) Indexes() []IndexID { return []IndexID{wordIndex, nameIndex} }
 
-func (r twoIndexRules) Entries(name string, o vclock.Object) []IndexEntry {
-	return append(r.wordRules.Entries(name, o), IndexEntry{Index: nameIndex, Key: name})
+func (r twoIndexRules) Entries(name string, o vclock.Object) IndexEntries {
+	return slices.Values(append(slices.Collect(r.wordRules.Entries(name, o)), IndexEntry{Index: nameIndex, Key: name}))
 }
 
 // The build of the second index ends before the records are installed, so it cannot add their entries.

@@ -5,9 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"
-	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
 )
 
@@ -160,22 +158,4 @@ func hasValueNotIn(a, b vclock.Object) bool {
 		}
 	}
 	return false
-}
-
-// indexBytes estimates the index entries and their delete markers for changing the object of r to after. It returns 0 if
-// the batch does not count them.
-func (b *batch) indexBytes(r *batchRecord, after vclock.Object) int64 {
-	if b.indexer == nil || r.key.Hint != "" {
-		return 0
-	}
-	added, removed := derived.DiffEntries(b.indexer.Entries(r.key.Name, r.record.Object), b.indexer.Entries(r.key.Name, after))
-	return indexEntryBytes(added) + indexEntryBytes(removed)
-}
-
-// indexEntryBytes estimates the space of index entries, or of their delete markers.
-func indexEntryBytes(entries []IndexEntry) (n int64) {
-	for _, e := range entries {
-		n += int64(1 + derived.IDBytes + len(e.Key) + lsm.EntryOverheadBytes)
-	}
-	return n
 }

@@ -38,7 +38,8 @@ type mixedIndexer struct{ prefix string }
 
 func (mixedIndexer) Indexes() []IndexID             { return []IndexID{wordIndex} }
 func (i mixedIndexer) ReadsValues(name string) bool { return strings.HasPrefix(name, i.prefix) }
-func (i mixedIndexer) Entries(name string, o vclock.Object) (entries []IndexEntry) {
+func (i mixedIndexer) Entries(name string, o vclock.Object) IndexEntries {
+	var entries []IndexEntry
 	var terms []string
 	for _, s := range o.Siblings {
 		if terms = append(terms, fmt.Sprint(s.Meta)); i.ReadsValues(name) {
@@ -48,7 +49,7 @@ func (i mixedIndexer) Entries(name string, o vclock.Object) (entries []IndexEntr
 	for _, term := range slices.Compact(slices.Sorted(slices.Values(terms))) {
 		entries = append(entries, IndexEntry{Index: wordIndex, Key: term + "=" + name})
 	}
-	return entries
+	return slices.Values(entries)
 }
 
 // departedSender makes a put fail after its record has been loaded.

@@ -23,8 +23,8 @@ type encodedRecord struct {
 	// oldDigest is the digest of the object before the batch, or 0 if the object was missing.
 	oldDigest uint64
 
-	addedIndexEntries, removedIndexEntries []IndexEntry
-	indexer                                Indexer // the indexer that computed those entries
+	indexEntries derived.EntryChange
+	indexer      Indexer // the indexer that computes those entries
 
 	blobID  blob.ID // the blob file that the record should get, if any
 	blobErr error   // why that file was not written
@@ -86,22 +86,6 @@ func (s *Store) encodeRecord(r *batchRecord, group *blob.Group, indexer Indexer)
 		e.value = codec.Seal(e.key, r.record.Append(codec.NewValue(codec.FormRecord, r.after.size)))
 		e.cached = e.value
 	}
-}
-
-// encodeIndexEntries computes how the index entries of r change. indexer may be nil.
-func (r *batchRecord) encodeIndexEntries(indexer Indexer) {
-	var old, current []IndexEntry
-	if indexer != nil && r.key.Hint == "" {
-		before := r.before.record.Object
-		if before.IsStub() && readsValues(indexer, r.key.Name) {
-			before = vclock.Object{} // The indexer has changed since the committer chose the stub. Surplus entries are allowed.
-		}
-		old = indexer.Entries(r.key.Name, before)
-		current = indexer.Entries(r.key.Name, r.record.Object)
-	}
-
-	r.encoded.indexer = indexer
-	r.encoded.addedIndexEntries, r.encoded.removedIndexEntries = derived.DiffEntries(old, current)
 }
 
 // writeBlobFile writes the blob file of r, and makes the encoded record refer to that file.
@@ -307,23 +291,4 @@ func bytesMadeObsolete(r *batchRecord) int64 {
 		overhead *= 2
 	}
 	return int64(r.before.databaseBytes() + overhead)
-}
-
-// writeIndexedRecord is like writeRecord, and also updates the record's index entries.
-func (w *writer) writeIndexedRecord(r *batchRecord) error {
-	added, removed := r.encoded.addedIndexEntries, r.encoded.removedIndexEntries
-	if len(added)+len(removed) == 0 {
-		return w.writeRecord(r)
-	}
-	// Entries can make a batch much larger than its records, which the watchdog must not mistake for a hung disk.
-	w.s.committing.start()
-	for _, e := range added {
-		if err := derived.AddIndexEntry(&w.Batch, e); err != nil {
-			return err
-		}
-	}
-	if err := w.writeRecord(r); err != nil {
-		return err
-	}
-	return derived.DeleteIndexEntries(&w.Batch, removed)
 }

@@ -72,7 +72,7 @@ func (c *testCluster) logExpiry(key string, members ...int) {
 type oneIndex struct{}
 
 func (oneIndex) Indexes() []storage.IndexID                         { return []storage.IndexID{1} }
-func (oneIndex) Entries(string, vclock.Object) []storage.IndexEntry { return nil }
+func (oneIndex) Entries(string, vclock.Object) storage.IndexEntries { return nil }
 
 func (c *testCluster) putExpiring(key string, version uint64, ttl time.Duration) {
 	c.t.Helper()

@@ -14,10 +14,12 @@ import (
 )
 
 // One step of a build reads one snapshot and writes one transaction. It ends at the first of these limits.
+// A record whose entries exceed the limits by themselves takes several transactions.
 const (
-	stepRecords = 512
-	stepBytes   = 4 << 20
-	stepEntries = 4096
+	stepRecords    = 512
+	stepBytes      = 4 << 20
+	stepEntries    = 4096
+	stepEntryBytes = 1 << 20
 )
 
 // stepCost converts the work of a step into the throttle's unit, which is one transferred object. Even an empty step costs
@@ -116,7 +118,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definiti
 		if err != nil {
 			return true, fmt.Errorf("read the records for the index %q: %w", d.Field, err)
 		}
-		switch err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); {
+		switch err := s.writeStep(ctx, &step, from); {
 		case errors.Is(err, storage.ErrPaused):
 			if paused = append(paused, d.id); !s.isPaused(d.id) {
 				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, or see docs/operate/full-disks.md",
@@ -131,12 +133,36 @@ func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definiti
 		if step.next.Ready && d != headersIndex && !d.isExpiryIndex() {
 			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 		}
-		if err := s.cfg.Throttle(ctx, stepCost(step.records, int(step.bytes), len(step.entries))); err != nil {
+		if err := s.cfg.Throttle(ctx, stepCost(step.records, int(step.bytes), len(step.entries.keys))); err != nil {
 			return true, err
 		}
 	}
 	s.paused.Store(&paused)
 	return more, nil
+}
+
+// writeStep adds the entries of a step, and advances its index from the state from.
+func (s *Service) writeStep(ctx context.Context, step *buildStep, from storage.IndexState) error {
+	id := step.index.id
+	if step.lastRecord != nil {
+		for e := range step.lastRecord {
+			if e.Index != id {
+				continue
+			}
+
+			if step.entries.isFull() {
+				if err := s.cfg.Store.AddIndexEntries(id, from, step.entries.keys, from); err != nil {
+					return err
+				}
+				if err := s.cfg.Throttle(ctx, stepCost(0, 0, len(step.entries.keys))); err != nil {
+					return err
+				}
+				step.entries = entryKeys{}
+			}
+			step.entries.add(e.Key)
+		}
+	}
+	return s.cfg.Store.AddIndexEntries(id, from, step.entries.keys, step.next)
 }
 
 // isPaused reports whether the last step of an index's build found too little disk space.
@@ -156,14 +182,28 @@ type buildStep struct {
 	partitions int
 	next       storage.IndexState
 
-	entries    []string
+	entries    entryKeys
+	lastRecord storage.IndexEntries // those of the step's last record, if they did not fit into entries
 	records    int
 	bytes      int64
 	hasSkipped bool // a record was corrupt
 }
 
+// entryKeys holds the entries of one transaction.
+type entryKeys struct {
+	keys  []string
+	bytes int
+}
+
+func (e *entryKeys) add(key string) {
+	e.keys = append(e.keys, key)
+	e.bytes += len(key)
+}
+
+func (e *entryKeys) isFull() bool { return len(e.keys) >= stepEntries || e.bytes >= stepEntryBytes }
+
 func (b *buildStep) isFull() bool {
-	return b.records >= stepRecords || b.bytes >= stepBytes || len(b.entries) >= stepEntries
+	return b.records >= stepRecords || b.bytes >= stepBytes || b.entries.isFull() || b.lastRecord != nil
 }
 
 func (b *buildStep) read(names *storage.Names) error {
@@ -197,10 +237,21 @@ func (b *buildStep) addRecord(name string, names *storage.Names) {
 		b.hasSkipped = true
 		return // The store has reported the corrupt record, and the merge that repairs it will add its entries.
 	}
-	for _, e := range b.catalog.Entries(name, o) {
-		if e.Index == b.index.id {
-			b.entries = append(b.entries, e.Key)
+	entries := b.catalog.Entries(name, o)
+	if entries == nil {
+		return
+	}
+
+	before := b.entries
+	for e := range entries {
+		if e.Index != b.index.id {
+			continue
 		}
+		if b.entries.isFull() {
+			b.entries, b.lastRecord = before, entries
+			return
+		}
+		b.entries.add(e.Key)
 	}
 }
 

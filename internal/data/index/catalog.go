@@ -255,45 +255,6 @@ func (c *catalog) ReadsValues(name string) bool {
 	return err == nil && c.indexesOf(key.Type, key.Bucket) != nil
 }
 
-// Entries implements storage.Indexer.
-func (c *catalog) Entries(name string, o vclock.Object) []storage.IndexEntry {
-	return append(c.termEntries(name, o), c.expiryEntries(name, o)...)
-}
-
-// termEntries returns the entries for queries. Every sibling that is not a tombstone has some, even if it has expired or loses
-// under last-write-wins, because the time, the bucket's properties and the other replicas decide what a read shows.
-func (c *catalog) termEntries(name string, o vclock.Object) (entries []storage.IndexEntry) {
-	if c.byScope.Len() == 0 && !slices.ContainsFunc(o.Siblings, hasHeaderTerms) {
-		return nil
-	}
-	key, err := ring.ParseName(name)
-	if err != nil {
-		return nil // No query can name this record.
-	}
-	bucketPrefix, declared := name[:len(name)-len(key.Key)], c.indexesOf(key.Type, key.Bucket)
-	add := func(d *definition, field string, t terms.Term) {
-		entries = append(entries, storage.IndexEntry{Index: d.id, Key: d.entryPrefix(bucketPrefix, field) + t.Encode() + key.Key})
-	}
-	for i := range o.Siblings {
-		s := &o.Siblings[i]
-		visitHeaderTerms(s, func(field string, t terms.Term) {
-			add(headersIndex, field, t)
-			for i := 0; declared != nil && i < len(declared.list); i++ {
-				if declared.list[i].Field == field {
-					add(declared.list[i], field, t)
-				}
-			}
-		})
-		if declared != nil && mayBeJSON(s) {
-			declared.extractor.Extract(s.Value, func(i int, t terms.Term) { add(declared.list[i], "", t) })
-		}
-	}
-	slices.SortFunc(entries, func(a, b storage.IndexEntry) int {
-		return cmp.Or(cmp.Compare(a.Index, b.Index), strings.Compare(a.Key, b.Key))
-	})
-	return slices.Compact(entries)
-}
-
 func hasHeaderTerms(s vclock.Sibling) bool {
 	return slices.ContainsFunc(s.Meta, func(p vclock.Pair) bool { return strings.HasPrefix(p.Name, headerPrefix) })
 }

@@ -21,7 +21,8 @@
 // # Where to read
 //
 //	terms/        declarations, the extraction of terms from JSON, and their order
-//	catalog.go    the indexes that the bucket properties declare, and the entries of a record
+//	catalog.go    the indexes that the bucket properties declare
+//	entries.go    the entries of a record
 //	expiry.go     the indexes of expiry times, which serve the change feed
 //	match.go      which terms of an object a query matches
 //	window.go     the next few of those terms, in little memory

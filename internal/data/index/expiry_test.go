@@ -31,7 +31,7 @@ func TestOnlyBucketsWithAFeedIndexTheirExpiryTimes(t *testing.T) {
 		ct.update()
 
 		var got, want []string
-		for _, e := range ct.catalog.Entries(name, o) {
+		for _, e := range listEntries(ct.catalog, name, o) {
 			second, entryName := ParseExpiryEntry(e.Key)
 			got = append(got, fmt.Sprint(e.Index, second, entryName))
 		}

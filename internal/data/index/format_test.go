@@ -21,7 +21,7 @@ func TestEntryFormat(t *testing.T) {
 	}
 	sum, bucket := sha256.Sum256([]byte("\x01\x01t\x01b\x05f_bin\x02/f")), ring.Key{Type: "t", Bucket: "b"}.Name()
 	want := []storage.IndexEntry{{Index: storage.IndexID(binary.BigEndian.Uint64(sum[:])), Key: bucket + "x\x00\x01k"}}
-	if got := c.Entries(bucket+"k", vclock.Object{Siblings: []vclock.Sibling{{Value: []byte(`{"f":"x"}`)}}}); !slices.Equal(got, want) {
+	if got := slices.Collect(c.Entries(bucket+"k", vclock.Object{Siblings: []vclock.Sibling{{Value: []byte(`{"f":"x"}`)}}})); !slices.Equal(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)
 	}
 	// The field "a" is a test vector of FNV-1a.

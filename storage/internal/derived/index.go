@@ -33,8 +33,9 @@ type IndexEntry struct {
 // a method ReadsValues(name string) bool that returns false, Entries may receive a stub for that record.
 type Indexer interface {
 	Indexes() []IndexID
-	// Entries returns the distinct entries of a local record. It runs for every write, possibly on several goroutines at once.
-	Entries(name string, o vclock.Object) []IndexEntry
+	// Entries returns the entries of a local record, or nil if it has none. The stream must need little memory, and may
+	// repeat an entry. Entries runs for every write, possibly on several goroutines at once.
+	Entries(name string, o vclock.Object) Entries
 }
 
 // IndexState is the progress of an index's build. The zero value is a build that has not started.
@@ -144,44 +145,15 @@ func (e IndexEntry) databaseKey() []byte {
 	return append(binary.BigEndian.AppendUint64(key, uint64(e.Index)), e.Key...)
 }
 
-// DeleteIndexEntries adds the deletion of entries to w.
-func DeleteIndexEntries(w *engine.Batch, entries []IndexEntry) error {
-	keys := make([][]byte, len(entries))
-	for i, e := range entries {
-		keys[i] = e.databaseKey()
-	}
-	return deleteDerived(w, keys)
+// DeleteIndexEntry adds the deletion of e to w.
+func DeleteIndexEntry(w *engine.Batch, e IndexEntry) error {
+	return deleteDerived(w, [][]byte{e.databaseKey()})
 }
 
 // AddIndexEntry adds e to w.
 func AddIndexEntry(w *engine.Batch, e IndexEntry) error {
 	key := e.databaseKey()
 	return w.Add(engine.Entry{Key: key, Value: codec.Seal(key, codec.NewValue(codec.FormIndexEntry, 0))})
-}
-
-// DiffEntries returns the entries that are only in after, and those that are only in before. It reuses both slices.
-func DiffEntries(before, after []IndexEntry) (added, removed []IndexEntry) {
-	if len(before) == 0 || len(after) == 0 {
-		return after, before
-	}
-	isKept := make(map[IndexEntry]bool, len(before))
-	for _, e := range before {
-		isKept[e] = false
-	}
-	added, removed = after[:0], before[:0]
-	for _, e := range after {
-		if _, existed := isKept[e]; existed {
-			isKept[e] = true
-		} else {
-			added = append(added, e)
-		}
-	}
-	for _, e := range before {
-		if !isKept[e] {
-			removed = append(removed, e)
-		}
-	}
-	return added, removed
 }
 
 func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte, txn engine.Snapshot) bool) error {
