@@ -63,7 +63,7 @@ func (w *writer) writeIndexedRecord(r *batchRecord) error {
 		return w.writeRecord(r)
 	}
 
-	if err := w.writeEntries(change.Added(), derived.AddIndexEntry); err != nil {
+	if err := w.writeEntries(change.Added(), w.s.derived.AddIndexEntry); err != nil {
 		return err
 	}
 	if err := w.writeRecord(r); err != nil {

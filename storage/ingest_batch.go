@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
@@ -152,7 +151,7 @@ func (w *writer) addIndexEntries(in *ingestion) error {
 		if r.isSkipped || len(r.indexEntries) == 0 {
 			continue
 		}
-		if err := w.writeEntries(slices.Values(r.indexEntries), derived.AddIndexEntry); err != nil {
+		if err := w.writeEntries(slices.Values(r.indexEntries), w.s.derived.AddIndexEntry); err != nil {
 			return err
 		}
 	}

@@ -85,7 +85,8 @@ func (e *expirySearch) entries() storage.DueEntries {
 
 // runExpiryLog logs the expiries at the start of each second, until ctx is done.
 func (s *Service) runExpiryLog(ctx context.Context) {
-	searches := map[props.Scope]*expirySearch{}
+	var searches map[props.Scope]*expirySearch
+	var searched *retentions // the logs that searches is for
 	for ctx.Err() == nil {
 		// An expiry leaves the index when it is logged, so one that a fast clock has logged would have no event in time.
 		if s.cfg.View().Clock.Confirm() != nil {
@@ -93,7 +94,9 @@ func (s *Service) runExpiryLog(ctx context.Context) {
 			continue
 		}
 
-		searches = s.searchesOfCurrentLogs(searches)
+		if _, logs := s.currentLogs(); logs != searched {
+			searches, searched = searchesOf(logs, searches), logs
+		}
 		second := s.cfg.Now().Truncate(time.Second)
 		err := s.logExpiries(ctx, searches, second)
 		// The store has already logged that it is full or has failed.
@@ -106,9 +109,8 @@ func (s *Service) runExpiryLog(ctx context.Context) {
 	}
 }
 
-// searchesOfCurrentLogs returns a search for each change log, which continues the previous one if there is one.
-func (s *Service) searchesOfCurrentLogs(previous map[props.Scope]*expirySearch) map[props.Scope]*expirySearch {
-	_, retention := s.currentLogs()
+// searchesOf returns a search for each change log, which continues the previous one if there is one.
+func searchesOf(retention *retentions, previous map[props.Scope]*expirySearch) map[props.Scope]*expirySearch {
 	searches := make(map[props.Scope]*expirySearch, retention.Len())
 	for scope := range retention.All {
 		if searches[scope] = previous[scope]; searches[scope] == nil {

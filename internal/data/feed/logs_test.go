@@ -1,6 +1,9 @@
 package feed
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -106,6 +109,28 @@ func TestLogsFollowTheProperties(t *testing.T) {
 				}
 				ids[bucket] = log.ID
 			}
+		}
+	})
+}
+
+func TestThrottledDeletionOfAnEndedLogIsNoFailure(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		n := c.nodes[0]
+		c.logExpiry("k", 0)
+		must(t, n.store.ReplaceChangeLog(props.Scope{Type: testScope.Type}.NamePrefix()))
+
+		// A throttle fails at once if the wait would end after the deadline.
+		throttleErr := fmt.Errorf("throttle: %w", context.DeadlineExceeded)
+		n.cfg.RemovalTime = time.Now
+		n.cfg.Throttle = func(context.Context, int) error { return throttleErr }
+		var upkeep logUpkeep
+		if err := n.maintainLogs(t.Context(), &upkeep); err != nil || upkeep.cleaned != nil {
+			t.Errorf("a step that ran out of time has the error %v, and has cleaned %v", err, upkeep.cleaned)
+		}
+
+		throttleErr = errors.New("another error")
+		if err := n.maintainLogs(t.Context(), &upkeep); err != throttleErr {
+			t.Errorf("got the error %v, want %v", err, throttleErr)
 		}
 	})
 }

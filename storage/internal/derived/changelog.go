@@ -53,6 +53,7 @@ const logStatePrefix = "log:"
 type changeLog struct {
 	ChangeLog
 	scope   string
+	oldest  uint64 // no entry has a lower sequence number, so an idle log needs no scan until then
 	trims   trimHistory
 	changed chan struct{} // closed at the next change; nil while no reader waits
 
@@ -266,17 +267,38 @@ func (d *Data) scanLog(log ChangeLog, from uint64, visit func(c LoggedChange, by
 	})
 }
 
+// logToTrim returns a scope's log, with its state and its field oldest. log is nil unless the log is usable and has entries.
+func (d *Data) logToTrim(scope string) (log *changeLog, state ChangeLog, oldest uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	log = d.mu.logs[scope]
+	if log == nil || d.isResettingLocked() || log.End == log.Horizon {
+		return nil, ChangeLog{}, 0
+	}
+	return log, log.ChangeLog, log.oldest
+}
+
 func (d *Data) TrimChangeLog(scope string, before time.Time, maxBytes int64) (more bool, err error) {
-	state, _, ok := d.ChangeLog(scope)
-	if !ok {
+	mustKeep := func(sequence uint64, logBytes int64) bool {
+		return int64(sequence) >= before.UnixMicro() && logBytes <= maxBytes
+	}
+	scanned, state, oldest := d.logToTrim(scope)
+	if scanned == nil || mustKeep(oldest, state.Bytes) {
 		return false, nil
 	}
+
 	var keys [][]byte
 	var horizon uint64
 	var freed int64
 	lastOfBucket := map[uint64]uint64{}
 	err = d.scanLog(state, state.Horizon+1, func(c LoggedChange, bytes int64) bool {
-		if int64(c.Sequence) >= before.UnixMicro() && state.Bytes-freed <= maxBytes {
+		if len(keys) == 0 {
+			d.mu.Lock()
+			scanned.oldest = c.Sequence
+			d.mu.Unlock()
+		}
+		if mustKeep(c.Sequence, state.Bytes-freed) {
 			return false
 		}
 		lastOfBucket[hashBucketOf(c.Name)] = c.Sequence

@@ -16,12 +16,20 @@ type DueEntries struct {
 	Index IndexID
 	// The selected keys start with Prefix, and are at least Prefix+From. Without a prefix, the search
 	// passes all deleted entries up to the first one that is not due.
+	// All prefixes of one index must have the same length.
 	Prefix, From string
 	// NameIfDue returns the name of an entry's record, or "" to select neither this entry nor any later one.
 	NameIfDue func(key string) string
 }
 
 func (d *Data) LogExpiries(due DueEntries) (resumeAt string, err error) {
+	if isEmpty, err := d.isKnownEmpty(due.Index, due.Prefix); isEmpty || err != nil {
+		return "", err
+	}
+	return d.logDueEntries(due)
+}
+
+func (d *Data) logDueEntries(due DueEntries) (resumeAt string, err error) {
 	var entries []IndexEntry
 	var names []string
 	err = d.scanEntries(due.Index, due.Prefix, due.From, func(rest []byte, _ engine.Snapshot) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/storage/internal/codec"
@@ -46,7 +47,13 @@ type IndexState struct {
 	Name      string
 
 	// build is replaced whenever the build starts again, so that the steps of an earlier build can be recognized.
-	build *IndexID
+	build *indexBuild
+}
+
+// indexBuild is what the store knows about one build of an index only in memory.
+type indexBuild struct {
+	lastAddition atomic.Uint64 // the timestamp of the last commit that adds an entry, which may not be visible yet
+	lookahead    lookahead
 }
 
 const indexStatePrefix = "index:"
@@ -63,7 +70,7 @@ func (d *Data) indexStateEntry(id IndexID, st *IndexState) engine.Entry {
 // loadIndexState decodes a state entry into states, and reports whether the entry is valid.
 func loadIndexState(states map[IndexID]*IndexState, name string, body []byte) bool {
 	r := wire.Read(body, errMalformedState)
-	st := &IndexState{Ready: r.Bool(), Partition: uint16(r.Uint(math.MaxUint16)), Name: r.Text(), build: new(IndexID)}
+	st := &IndexState{Ready: r.Bool(), Partition: uint16(r.Uint(math.MaxUint16)), Name: r.Text(), build: new(indexBuild)}
 	if r.End() != nil || len(name) != IDBytes {
 		return false
 	}
@@ -89,7 +96,7 @@ func (d *Data) updateIndexStates(w *engine.Batch, indexer Indexer, isReset bool)
 			states[id] = nil
 			err = w.Add(engine.Entry{Key: codec.MetadataKey(indexStatePrefix + id.stateName())})
 		case isReset || d.mu.indexes[id] == nil:
-			states[id] = &IndexState{Ready: d.pristine, build: new(IndexID)}
+			states[id] = &IndexState{Ready: d.pristine, build: new(indexBuild)}
 			err = w.Add(d.indexStateEntry(id, states[id]))
 		}
 		if err != nil {
@@ -118,7 +125,7 @@ func (d *Data) AddIndexEntries(id IndexID, from IndexState, keys []string, to In
 			return nil
 		}
 		for _, key := range keys {
-			if err := AddIndexEntry(w, IndexEntry{id, key}); err != nil {
+			if err := d.AddIndexEntry(w, IndexEntry{id, key}); err != nil {
 				return err
 			}
 		}
@@ -150,10 +157,17 @@ func DeleteIndexEntry(w *engine.Batch, e IndexEntry) error {
 	return deleteDerived(w, [][]byte{e.databaseKey()})
 }
 
-// AddIndexEntry adds e to w.
-func AddIndexEntry(w *engine.Batch, e IndexEntry) error {
+// AddIndexEntry adds e to w. It must run on the batch writer's goroutine.
+func (d *Data) AddIndexEntry(w *engine.Batch, e IndexEntry) error {
 	key := e.databaseKey()
-	return w.Add(engine.Entry{Key: key, Value: codec.Seal(key, codec.NewValue(codec.FormIndexEntry, 0))})
+	if err := w.Add(engine.Entry{Key: key, Value: codec.Seal(key, codec.NewValue(codec.FormIndexEntry, 0))}); err != nil {
+		return err
+	}
+
+	if st := d.mu.indexes[e.Index]; st != nil {
+		st.build.lastAddition.Store(d.DB.LastCommitTS + 1) // This is the timestamp of the current transaction.
+	}
+	return nil
 }
 
 func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte, txn engine.Snapshot) bool) error {

@@ -246,6 +246,13 @@ func (s *Snapshots) Acquire() (at uint64, err error) {
 	return s.visible, nil
 }
 
+// Visible returns the timestamp of the newest commit that readers see.
+func (s *Snapshots) Visible() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.visible
+}
+
 // Release unregisters a reader that Acquire has registered at the timestamp at.
 func (s *Snapshots) Release(at uint64) {
 	s.mu.Lock()
