@@ -1,6 +1,8 @@
 package crdt
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"cartwheel/vclock"
@@ -36,6 +38,19 @@ func BenchmarkAddToLargeSet(b *testing.B) {
 	r := newReplica(b, Set, 1)
 	r.apply(addAll(0, 10_000))
 	benchmarkUpdate(b, r, newUpdate(b, Set, `{"add":"element-00005000+"}`))
+}
+
+func BenchmarkAddAllOf40000(b *testing.B) {
+	var elements []byte
+	for _, n := range rand.New(rand.NewPCG(1, 2)).Perm(40_000) {
+		elements = fmt.Appendf(elements, `,"%d"`, n)
+	}
+	body := `{"add_all":[` + string(elements[1:]) + `]}`
+
+	b.ReportAllocs()
+	for b.Loop() {
+		newReplica(b, Set, 1).apply(body)
+	}
 }
 
 func BenchmarkReadCounter(b *testing.B) {

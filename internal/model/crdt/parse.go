@@ -241,6 +241,16 @@ func (p *parser) parseSetOperation(at path, op any) error {
 			changes[element] = change{c.added || !removes, c.removed || removes, c.removedFirst || removes && !seen, removes}
 		}
 	}
+
+	// A write is large, so growing the list step by step would allocate several times its size.
+	additions := 0
+	for _, c := range changes {
+		if c.added {
+			additions++
+		}
+	}
+	p.writes = slices.Grow(p.writes, additions)
+
 	for element, c := range changes {
 		if err := p.reservePath(len(at) + len(element) + 1); err != nil {
 			return err

@@ -156,5 +156,14 @@ func union[T any](a, b []T, compare func(a, b *T) int) (all []T) {
 
 // sortBy sorts a list with a compare function that takes pointers.
 func sortBy[T any](list []T, compare func(a, b *T) int) {
-	slices.SortFunc(list, func(a, b T) int { return compare(&a, &b) })
+	if len(list) < 2 {
+		return
+	}
+
+	// The addresses of a and b would escape, which would allocate for each comparison.
+	var left, right T
+	slices.SortFunc(list, func(a, b T) int {
+		left, right = a, b
+		return compare(&left, &right)
+	})
 }
