@@ -41,7 +41,18 @@ func (r *batchRecord) encodeIndexEntries(indexer Indexer) {
 
 	r.encoded.indexer = indexer
 	r.encoded.indexEntries = r.entryChange(indexer, before, r.record.Object)
+	if mayLackEntries(indexer, r.key.Name, before) {
+		r.encoded.indexEntries.AddAll()
+	}
 	r.encoded.indexEntries.List(min(minKeptEntryBytes+entryBytesPerRecordByte*r.size, maxKeptEntryBytes))
+}
+
+// mayLackEntries reports whether a stored object may lack entries that indexer gives it. indexer may be nil.
+func mayLackEntries(indexer Indexer, name string, o vclock.Object) bool {
+	i, ok := indexer.(interface {
+		MayLackEntries(name string, o vclock.Object) bool
+	})
+	return ok && i.MayLackEntries(name, o)
 }
 
 // indexBytes estimates the index entries and their delete markers for changing the object of r to after. It returns 0 if

@@ -199,6 +199,8 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{`{"op":"get","key":"k","value":"v"}`, `400 k ! a get must not have a value, metadata, context or request_id`},
 		{`{"op":"delete","key":"k","value":"v"}`, `400 k ! a delete must not have a value or metadata`},
 		{"{\"op\":\"get\",\"key\":\"\xff\"}", `400  ! the line is not valid UTF-8; send binary values in the field "base64"`},
+		{`{"op":"update","key":"k","update":` + strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000) + `}`,
+			`400  ! the line is nested more than 10,000 levels deep, which is the limit; send such JSON as a string in the field "value"`},
 		{`{"op":"put","key":"k","value":"\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
 		{`{"op":"put","key":"k","value":"\udc00\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
 		{`{"op":"put","key":"k","value":"` + big + `"}`, `413 k ! the value is larger than the limit of 1048576 bytes` +

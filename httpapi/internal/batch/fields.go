@@ -63,6 +63,8 @@ func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 	switch {
 	case !utf8.Valid(line):
 		return lineFields{}, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
+	case err == errSyntax && jsonsyntax.IsDeeperThan(line, jsonsyntax.MaxDepth):
+		return lineFields{}, errors.New(`the line is nested more than 10,000 levels deep, which is the limit; send such JSON as a string in the field "value"`)
 	case err == errSyntax && jsonsyntax.IsValid(line): // In valid UTF-8, the two packages disagree only about unpaired surrogates.
 		return lineFields{}, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
 	}

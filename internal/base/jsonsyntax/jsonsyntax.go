@@ -7,7 +7,9 @@
 package jsonsyntax
 
 import (
+	"bytes"
 	"fmt"
+	"math"
 	"strings"
 	"unicode/utf8"
 )
@@ -23,13 +25,54 @@ type Mistake struct {
 
 // IsValid reports whether text is exactly one JSON value.
 func IsValid(text []byte) bool {
-	s := scanner{text: text}
+	s := scanner{text: text, maxDepth: MaxDepth}
 	return s.skipDocument()
 }
 
 // FindMistake returns the first mistake in text, or nil if text is exactly one JSON value.
-func FindMistake(text []byte) *Mistake {
-	s := scanner{text: text}
+func FindMistake(text []byte) *Mistake { return findMistake(text, MaxDepth) }
+
+// FindMistakeAtAnyDepth is like [FindMistake], but does not limit the nesting.
+func FindMistakeAtAnyDepth(text []byte) *Mistake { return findMistake(text, math.MaxInt) }
+
+// IsDeeperThan reports whether text has more than the given levels of nesting before its first mistake.
+func IsDeeperThan(text []byte, levels int) bool {
+	mayBeDeeper := len(text) > levels && bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > levels
+	s := scanner{text: text, maxDepth: levels}
+	return mayBeDeeper && !s.skipDocument() && s.isTooDeep
+}
+
+// ForEachChild visits the members of an object or the elements of an array, and reports whether text
+// is exactly one JSON value. It does not limit the nesting. name has its quotes, and is nil for an element.
+// Both arguments of visit are parts of text.
+func ForEachChild(text []byte, visit func(name, child []byte)) bool {
+	s := scanner{text: text, maxDepth: math.MaxInt}
+	s.skipSpace()
+	closer, isContainer := closerOf(s.peek())
+	if !isContainer {
+		return s.skipDocument()
+	}
+
+	s.at++
+	s.skipSpace()
+	for isFirst := true; !s.accept(closer); isFirst = false {
+		name, ok := s.skipToElement(closer, isFirst)
+		s.skipSpace()
+		start := s.at
+		if !ok || !s.skipValue() {
+			return false
+		}
+
+		visit(name, text[start:s.at])
+		s.skipSpace()
+	}
+
+	s.skipSpace()
+	return s.at == len(text)
+}
+
+func findMistake(text []byte, maxDepth int) *Mistake {
+	s := scanner{text: text, maxDepth: maxDepth}
 	switch {
 	case s.skipDocument():
 		return nil
@@ -45,16 +88,26 @@ func FindMistake(text []byte) *Mistake {
 
 // scanner moves through a text. If a skip method finds a mistake, it stops there and returns false.
 type scanner struct {
-	text []byte
-	at   int
+	text     []byte
+	maxDepth int
+	at       int
 
 	// After a mistake, one of these fields says what is wrong.
 	expected  string
 	isTooDeep bool
 }
 
-// skipDocument skips the whole text. Each round of its loop starts at a value.
+// skipDocument skips the whole text.
 func (s *scanner) skipDocument() bool {
+	if !s.skipValue() {
+		return false
+	}
+	s.skipSpace()
+	return s.require(s.at == len(s.text), "the end of the body")
+}
+
+// skipValue stops after the last byte of a value. Each round of its loop starts at a nested value.
+func (s *scanner) skipValue() bool {
 	closers := make([]byte, 0, 32) // the brackets that will close the open arrays and objects
 	for {
 		s.skipSpace()
@@ -64,7 +117,7 @@ func (s *scanner) skipDocument() bool {
 			if !s.skipScalar() {
 				return false
 			}
-		case len(closers) == MaxDepth:
+		case len(closers) == s.maxDepth:
 			s.isTooDeep = true
 			return false
 		default:
@@ -72,17 +125,19 @@ func (s *scanner) skipDocument() bool {
 			closers = append(closers, closer)
 		}
 
-		s.skipSpace()
-		isBeforeFirstElement := isContainer && s.peek() != closer
-		for len(closers) > 0 && s.accept(closers[len(closers)-1]) {
-			closers = closers[:len(closers)-1]
+		isBeforeFirstElement := isContainer
+		for ; len(closers) > 0; closers = closers[:len(closers)-1] {
 			s.skipSpace()
+			if !s.accept(closers[len(closers)-1]) {
+				break
+			}
+			isBeforeFirstElement = false
 		}
 
 		if len(closers) == 0 {
-			return s.require(s.at == len(s.text), "the end of the body")
+			return true
 		}
-		if !s.skipToElement(closers[len(closers)-1], isBeforeFirstElement) {
+		if _, ok := s.skipToElement(closers[len(closers)-1], isBeforeFirstElement); !ok {
 			return false
 		}
 	}
@@ -99,26 +154,28 @@ func closerOf(c byte) (closer byte, ok bool) {
 	return 0, false
 }
 
-// skipToElement skips any comma and name before the next value of an array or an object.
-func (s *scanner) skipToElement(closer byte, isFirst bool) bool {
+// skipToElement skips any comma and name before the next value of an array or an object, and returns that name.
+func (s *scanner) skipToElement(closer byte, isFirst bool) (name []byte, ok bool) {
 	isSeparated := isFirst || s.accept(',')
 	if closer == ']' {
-		return s.require(isSeparated, "a comma or ]")
+		return nil, s.require(isSeparated, "a comma or ]")
 	}
 	if !isSeparated {
-		return s.fail("a comma or }")
+		return nil, s.fail("a comma or }")
 	}
 
 	s.skipSpace()
+	start := s.at
 	if s.peek() != '"' {
-		return s.fail("a name in double quotes")
+		return nil, s.fail("a name in double quotes")
 	}
 	if !s.skipString() {
-		return false
+		return nil, false
 	}
+	name = s.text[start:s.at]
 
 	s.skipSpace()
-	return s.require(s.accept(':'), "a colon")
+	return name, s.require(s.accept(':'), "a colon")
 }
 
 func (s *scanner) skipScalar() bool {

@@ -45,6 +45,11 @@ func checkAgreement(t *testing.T, text []byte) {
 	if isValid != want || (mistake == nil) != want {
 		t.Fatalf("%.200q: got %v and the mistake %+v, but json.Valid returns %v", text, isValid, mistake, want)
 	}
+
+	wantAtAnyDepth := FindMistakeAtAnyDepth(text) == nil
+	if wantAtAnyDepth != want && !IsDeeperThan(text, MaxDepth) || ForEachChild(text, func(_, _ []byte) {}) != wantAtAnyDepth {
+		t.Fatalf("%.200q: the functions without a limit of the depth disagree with json.Valid, which returns %v", text, want)
+	}
 }
 
 func TestAgreesWithEncodingJSONAfterEveryEdit(t *testing.T) {
@@ -62,6 +67,31 @@ func TestAgreesWithEncodingJSONAfterEveryEdit(t *testing.T) {
 func TestAgreesWithEncodingJSONAboutDepth(t *testing.T) {
 	for _, depth := range []int{MaxDepth, MaxDepth + 1} {
 		checkAgreement(t, []byte(strings.Repeat("[", depth)+strings.Repeat("]", depth)))
+	}
+}
+
+func TestForEachChild(t *testing.T) {
+	deep := strings.Repeat("[", 2*MaxDepth) + strings.Repeat("]", 2*MaxDepth)
+	for text, want := range map[string]string{
+		` { "a\"" : [ 1 ] , "b":"x" } `: `"a\""=[ 1 ];"b"="x";`,
+		`[ 1 , { } ]`:                   `=1;={ };`,
+		`[ ]`:                           ``,
+		`"text"`:                        ``,
+		`[` + deep + `,2]`:              `=` + deep + `;=2;`,
+	} {
+		got := ""
+		isValid := ForEachChild([]byte(text), func(name, child []byte) { got += string(name) + "=" + string(child) + ";" })
+		if !isValid || got != want {
+			t.Errorf("%.40s: got %.40s, valid: %v", text, got, isValid)
+		}
+	}
+}
+
+func TestIsDeeperThan(t *testing.T) {
+	for text, want := range map[string]bool{`[[1]]`: false, `[{"a":[]}]`: true, `[[],[],[]]`: false, `["[[["]`: false, `[[[`: true, `[x[[[`: false} {
+		if got := IsDeeperThan([]byte(text), 2); got != want {
+			t.Errorf("%s: got %v", text, got)
+		}
 	}
 }
 

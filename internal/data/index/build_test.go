@@ -11,18 +11,43 @@ import (
 	"cartwheel/vclock"
 )
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openStore(t *testing.T) *storage.Store {
+	store, err := storage.Open(storage.Config{Dir: t.TempDir(), Durability: storage.OS})
+	must(t, err)
+	t.Cleanup(func() { must(t, store.Close()) })
+	return store
+}
+
+func replaceValue(t *testing.T, store *storage.Store, name string, value []byte) (stored vclock.Object) {
+	t.Helper()
+	done := make(chan error, 1)
+	store.Put(storage.Put{Key: storage.Key{Name: name}, Write: vclock.Write{TakeLocal: true, Value: value}, Done: func(o vclock.Object, err error) {
+		stored = o
+		done <- err
+	}})
+	must(t, <-done)
+	return stored
+}
+
+func storedEntries(t *testing.T, store *storage.Store, id ID) (keys []string) {
+	t.Helper()
+	must(t, store.ScanIndex(id, "", "", func(key []byte, _ storage.IndexReader) bool {
+		keys = append(keys, string(key))
+		return true
+	}))
+	return keys
+}
+
 // No limit applies to the terms of a value that was stored before its index was declared.
 func TestBuildWritesTheEntriesOfALargeRecordInPieces(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	store, err := storage.Open(storage.Config{Dir: t.TempDir(), Durability: storage.OS})
-	must(err)
-	defer func() { must(store.Close()) }()
-
+	store := openStore(t)
 	c, name := wordCatalog(t)
 	const keyBytes = 4000
 	var want []string
@@ -31,18 +56,14 @@ func TestBuildWritesTheEntriesOfALargeRecordInPieces(t *testing.T) {
 		for j := range words {
 			words[j] = fmt.Sprint(j)
 		}
-		key := storage.Key{Name: fmt.Sprint(name, i, strings.Repeat("k", keyBytes))}
-		write := vclock.Write{Value: objectOfWords(t, words).Siblings[0].Value}
-
-		done := make(chan error)
-		store.Put(storage.Put{Key: key, Write: write, Done: func(_ vclock.Object, err error) { done <- err }})
-		must(<-done)
-		for _, e := range listEntries(c, key.Name, objectOfWords(t, words)) {
+		name := fmt.Sprint(name, i, strings.Repeat("k", keyBytes))
+		o := replaceValue(t, store, name, objectOfWords(t, words).Siblings[0].Value)
+		for _, e := range listEntries(c, name, o) {
 			want = append(want, e.Key)
 		}
 	}
 	store.SetIndexer(c)
-	must(store.SyncDerived())
+	must(t, store.SyncDerived())
 
 	d, largestPiece := c.lookup("t", "b", "word_bin"), 0
 	s := &Service{cfg: Config{Store: store}}
@@ -55,16 +76,12 @@ func TestBuildWritesTheEntriesOfALargeRecordInPieces(t *testing.T) {
 	}
 	for from, _ := store.IndexState(d.id); !from.Ready; from, _ = store.IndexState(d.id) {
 		step := buildStep{catalog: c, index: d, partitions: 1, next: from}
-		must(store.Names(false, step.read))
+		must(t, store.Names(false, step.read))
 		largestPiece = max(largestPiece, len(step.entries.keys))
-		must(s.writeStep(t.Context(), &step, from))
+		must(t, s.writeStep(t.Context(), &step, from))
 	}
 
-	var got []string
-	must(store.ScanIndex(d.id, "", "", func(key []byte, _ storage.IndexReader) bool {
-		got = append(got, string(key))
-		return true
-	}))
+	got := storedEntries(t, store, d.id)
 	if slices.Sort(want); !slices.Equal(got, want) {
 		t.Errorf("the index has %d entries, want %d", len(got), len(want))
 	}

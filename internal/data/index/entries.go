@@ -1,8 +1,10 @@
 package index
 
 import (
+	"bytes"
 	"slices"
 
+	"cartwheel/internal/base/jsonsyntax"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -39,6 +41,16 @@ func (c *catalog) Entries(name string, o vclock.Object) storage.IndexEntries {
 			stream.addSibling(&siblings[i], declared)
 		}
 	}
+}
+
+// MayLackEntries reports whether a ready index may lack entries of a stored object. Releases up to
+// 0.14.0 found no terms in very deeply nested JSON, which is too rare to rebuild every index for.
+func (c *catalog) MayLackEntries(name string, o vclock.Object) bool {
+	isTooDeep := func(s vclock.Sibling) bool {
+		return jsonsyntax.IsDeeperThan(bytes.TrimPrefix(s.Value, []byte("\ufeff")), jsonsyntax.MaxDepth)
+	}
+	isLarge := o.ValueBytes() > jsonsyntax.MaxDepth
+	return isLarge && c.ReadsValues(name) && slices.ContainsFunc(o.Siblings, isTooDeep)
 }
 
 // maxSeenTerms limits the terms that a stream remembers in order not to repeat their entries. At the

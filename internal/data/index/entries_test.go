@@ -3,6 +3,7 @@ package index
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/data/props"
@@ -50,5 +51,33 @@ func TestEntriesOfManyTermsAreCompleteAndCanBeStopped(t *testing.T) {
 	}
 	for range c.Entries(name, o) {
 		break // A stream that continues makes the loop panic.
+	}
+}
+
+// withoutEntries maintains the indexes of a catalog as 0.14.0 did for very deeply nested values.
+type withoutEntries struct{ storage.Indexer }
+
+func (withoutEntries) Entries(string, vclock.Object) storage.IndexEntries { return nil }
+
+func TestWriteAddsTheEntriesThatAnOldDeepValueLacks(t *testing.T) {
+	store := openStore(t)
+	c, name := wordCatalog(t)
+	deep := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
+
+	store.SetIndexer(withoutEntries{c})
+	replaceValue(t, store, name, []byte("\ufeff"+`["kept","removed",`+deep+`]`))
+	store.SetIndexer(c)
+
+	for _, value := range []string{`["kept"]`, `["kept","removed",` + deep + `]`, `["kept","added"]`} {
+		o := replaceValue(t, store, name, []byte(value))
+
+		var want []string
+		for e := range c.Entries(name, o) {
+			want = append(want, e.Key)
+		}
+		slices.Sort(want)
+		if got := storedEntries(t, store, c.lookup("t", "b", "word_bin").id); !slices.Equal(got, want) {
+			t.Errorf("after the write of %.20s, the index has %q, want %q", value, got, want)
+		}
 	}
 }

@@ -31,7 +31,7 @@ func (op *Op) rejectUnindexable(value []byte) error {
 	var refusal error
 	if slices.ContainsFunc(op.Meta, isCompression) {
 		refusal = errCompressedJSON
-	} else if mistake := jsonsyntax.FindMistake(value); mistake != nil {
+	} else if mistake := jsonsyntax.FindMistakeAtAnyDepth(value); mistake != nil {
 		refusal = reject(InvalidValue, fmt.Sprintf("the value is not valid JSON (at byte %d, %s), so the bucket's declared indexes cannot read it, "+
 			"and nothing was written; correct the value, or give it a content type such as text/plain\n", mistake.Offset, mistake.Message))
 	}

@@ -152,13 +152,7 @@ func isCompactJSON(body []byte) bool {
 // fitsDepthOfRecord reports whether a Reader accepts the nesting of valid JSON even as the value of a sibling, which
 // is three levels deep in its line.
 func fitsDepthOfRecord(body []byte) bool {
-	const opening, closing = "[[[", "]]]"
-
-	containers := bytes.Count(body, []byte("[")) + bytes.Count(body, []byte("{"))
-	if len(opening)+containers <= jsonsyntax.MaxDepth {
-		return true
-	}
-	return jsonsyntax.IsValid(fmt.Appendf(nil, "%s%s%s", opening, body, closing))
+	return !jsonsyntax.IsDeeperThan(body, jsonsyntax.MaxDepth-3)
 }
 
 // hasManyControlBytes reports whether text has so many control characters that base64 is preferable

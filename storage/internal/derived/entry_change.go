@@ -43,12 +43,16 @@ func listEntries(entries Entries, maxBytes int64) (list []IndexEntry, bytes int6
 type EntryChange struct {
 	before, after  Entries      // nil once the difference is listed
 	added, removed []IndexEntry // the listed difference
+	addsAll        bool         // see AddAll
 }
 
 // NewEntryChange returns the change from one stream to the other, without reading either.
 func NewEntryChange(before, after Entries) EntryChange {
 	return EntryChange{before: before, after: after}
 }
+
+// AddAll makes the entries that both records have count as added. It must be called before List.
+func (c *EntryChange) AddAll() { c.addsAll = true }
 
 func (c *EntryChange) isListed() bool { return c.before == nil && c.after == nil }
 
@@ -58,7 +62,7 @@ func (c *EntryChange) IsEmpty() bool { return c.isListed() && len(c.added)+len(c
 // List computes the difference now, unless the old and the new entries together exceed maxBytes.
 // Added and Removed then need not read the streams, which they otherwise do twice each.
 func (c *EntryChange) List(maxBytes int64) {
-	if c.isListed() {
+	if c.isListed() || c.addsAll {
 		return
 	}
 
@@ -77,8 +81,11 @@ func (c *EntryChange) List(maxBytes int64) {
 
 // Added returns the entries that only the new record has. The result is never nil.
 func (c *EntryChange) Added() Entries {
-	if c.isListed() {
+	switch {
+	case c.isListed():
 		return slices.Values(c.added)
+	case c.addsAll:
+		return subtract(c.after, nil, maxHashes)
 	}
 	return subtract(c.after, c.before, maxHashes)
 }

@@ -31,7 +31,8 @@ type IndexEntry struct {
 }
 
 // Indexer defines the indexes of a store. It must be immutable and comparable, as a pointer is. If it also has
-// a method ReadsValues(name string) bool that returns false, Entries may receive a stub for that record.
+// a method ReadsValues(name string) bool that returns false, Entries may receive a stub for that record. If it has
+// a method MayLackEntries(name string, o vclock.Object) bool that returns true, the next write adds all its entries.
 type Indexer interface {
 	Indexes() []IndexID
 	// Entries returns the entries of a local record, or nil if it has none. The stream must need little memory, and may

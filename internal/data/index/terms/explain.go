@@ -1,6 +1,10 @@
 package terms
 
-import "fmt"
+import (
+	"fmt"
+
+	"cartwheel/internal/base/jsonsyntax"
+)
 
 // Cause says why a value has no term. The numbers are part of the protocol.
 type Cause uint8
@@ -50,7 +54,7 @@ func isAbsent(value []byte) bool { return len(value) == 0 || value[0] == 'n' }
 func explainField(kind Kind, value []byte) Cause {
 	if array := value; len(array) > 0 && array[0] == '[' {
 		value = nil
-		forEachChild(array, func(_, element []byte) { value = element })
+		jsonsyntax.ForEachChild(array, func(_, element []byte) { value = element })
 	}
 	switch _, isNumber := termOf(Number, value); {
 	case isAbsent(value) || string(value) == `""`: // An empty cell of a table becomes an empty string.

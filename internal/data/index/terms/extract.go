@@ -5,7 +5,8 @@ import (
 	"encoding/json/jsontext"
 	"strconv"
 	"strings"
-	"sync"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // Extractor finds the terms of several declarations in one pass over a JSON value. It is immutable.
@@ -66,8 +67,8 @@ func (e *Extractor) addPointer(names []string) int {
 //   - An array gives a term for each element that the field takes.
 //   - Several pointers give one term, which is their strings joined with "|", provided that all of them are strings.
 //     In all strings but the last, "|" becomes `\7C`.
-//   - A value that is not valid JSON has no terms. A byte order mark is ignored, and if an object has a name twice, the
-//     last member counts.
+//   - A value that is not valid JSON has no terms. Its nesting has no limit. A byte order mark is ignored, and if an
+//     object has a name twice, the last member counts.
 func (e *Extractor) Extract(value []byte, visit func(declaration int, t Term)) {
 	var buf [8][]byte
 	found := append(buf[:0], make([][]byte, e.slots)...)
@@ -82,7 +83,7 @@ func (e *Extractor) Extract(value []byte, visit func(declaration int, t Term)) {
 				visit(i, t)
 			}
 		case len(first) > 0 && first[0] == '[':
-			forEachChild(first, func(_, element []byte) {
+			jsonsyntax.ForEachChild(first, func(_, element []byte) {
 				if t, ok := termOf(f.kind, element); ok {
 					visit(i, t)
 				}
@@ -105,8 +106,13 @@ func (s *step) collect(value []byte, found [][]byte) bool {
 	if s.slot > 0 {
 		found[s.slot-1] = value
 	}
-	return forEachChild(value, func(name, child []byte) {
-		switch next := s.children[string(name)]; {
+
+	var position int64
+	return jsonsyntax.ForEachChild(value, func(name, child []byte) {
+		next := s.child(name, position)
+		position++
+
+		switch {
 		case next == nil:
 		case next.children == nil:
 			found[next.slot-1] = child
@@ -117,6 +123,18 @@ func (s *step) collect(value []byte, found [][]byte) bool {
 	})
 }
 
+// child returns the step for a member with the given quoted name, or for an element if name is nil.
+func (s *step) child(name []byte, position int64) *step {
+	var buf [32]byte
+	switch {
+	case s.children == nil:
+		return nil
+	case name == nil:
+		return s.children[string(strconv.AppendInt(buf[:0], position, 10))]
+	}
+	return s.children[string(appendUnquoted(buf[:0], name))]
+}
+
 func (s *step) clear(found [][]byte) {
 	if s.slot > 0 {
 		found[s.slot-1] = nil
@@ -124,56 +142,6 @@ func (s *step) clear(found [][]byte) {
 	for _, child := range s.children {
 		child.clear(found)
 	}
-}
-
-// decoder reads from a byte slice without copying it.
-type decoder struct {
-	jsontext.Decoder
-	input bytes.Buffer
-	name  []byte
-}
-
-var decoders = sync.Pool{New: func() any { return new(decoder) }}
-
-var decoderOptions = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
-
-// forEachChild visits the members of an object, or the elements of an array with their indexes as names, and reports
-// whether value is valid JSON. value must have no surrounding white space. A child is a part of value, but a name is valid
-// only during the call.
-func forEachChild(value []byte, visit func(name, child []byte)) bool {
-	d := decoders.Get().(*decoder)
-	defer func() {
-		d.input = bytes.Buffer{}
-		d.Reset(&d.input) // The pool must not keep the value in memory.
-		decoders.Put(d)
-	}()
-	d.input = *bytes.NewBuffer(value[:len(value):len(value)])
-	d.Reset(&d.input, decoderOptions...)
-	first, err := d.ReadToken()
-	if err != nil {
-		return false
-	}
-	if kind := first.Kind(); kind == '{' || kind == '[' {
-		for i := 0; d.PeekKind() != '}' && d.PeekKind() != ']'; i++ {
-			if kind == '[' {
-				d.name = strconv.AppendInt(d.name[:0], int64(i), 10)
-			} else if name, err := d.ReadValue(); err == nil {
-				d.name = appendUnquoted(d.name[:0], name)
-			} else {
-				return false
-			}
-			child, err := d.ReadValue()
-			if err != nil {
-				return false
-			}
-			end := int(d.InputOffset())
-			visit(d.name, value[end-len(child):end])
-		}
-		if _, err := d.ReadToken(); err != nil {
-			return false
-		}
-	}
-	return int(d.InputOffset()) == len(value)
 }
 
 // appendUnquoted appends the content of a valid JSON string.

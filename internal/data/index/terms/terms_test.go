@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 func TestEncodingFormat(t *testing.T) {
@@ -116,7 +118,6 @@ func FuzzExtract(f *testing.F) {
 		``, `"x"`, `12`, ` { "a" : [ "x" , 1.5 , 2e1 , [ "y" ] ] } `, `{"a":{"b":"old"},"a":{"c":1}}`, `{"\u0061":{"b":"\n\ud800"}}`,
 		`{"a":"x"} 1`, `{"a":"x",}`, `{"a":"x"`, `{"a":"x"]`, `["x",`, `{"a":[0,"s"],"/~":3}`, `{1:2}`, "\ufeff" + `{"a":"x"}`,
 		`{"a":"x","z":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `}`,
-		`{"a":"x","z":` + strings.Repeat("[", 10000) + strings.Repeat("]", 10000) + `}`,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -133,8 +134,8 @@ func FuzzExtract(f *testing.F) {
 		if !bytes.Equal(value, original) {
 			t.Fatal("the value was modified")
 		}
-		if !utf8.Valid(value) {
-			return // The libraries may replace invalid bytes differently.
+		if !utf8.Valid(value) || jsonsyntax.IsDeeperThan(trimValue(value), jsonsyntax.MaxDepth) {
+			return // The libraries may replace invalid bytes differently, and encoding/json limits the depth.
 		}
 		var decoded any
 		if value = bytes.TrimPrefix(value, []byte("\ufeff")); json.Valid(value) {
@@ -150,6 +151,22 @@ func FuzzExtract(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestNestingHidesNoTerm(t *testing.T) {
+	e := NewExtractor([]Declaration{{Field: "f_bin", Pointers: []string{"/a/b"}}})
+	deep := strings.Repeat("[", 100_000) + strings.Repeat("]", 100_000)
+	for value, want := range map[string]string{
+		`{"z":` + deep + `,"a":{"b":"x"}}`:     "x",
+		`{"a":{"b":["x",` + deep + `,"y"]}}`:   "xy",
+		`{"a":{"b":"x"},"z":` + deep[1:] + `}`: "",
+	} {
+		got := ""
+		e.Extract([]byte(value), func(_ int, term Term) { got += term.String() })
+		if got != want {
+			t.Errorf("%.20s has the terms %q, want %q", value, got, want)
+		}
+	}
 }
 
 func TestDeclarations(t *testing.T) {
