@@ -11,21 +11,21 @@ import (
 	"cartwheel/vclock"
 )
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func openStore(t *testing.T) *storage.Store {
+func openStore(t testing.TB) *storage.Store {
 	store, err := storage.Open(storage.Config{Dir: t.TempDir(), Durability: storage.OS})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Close()) })
 	return store
 }
 
-func replaceValue(t *testing.T, store *storage.Store, name string, value []byte) (stored vclock.Object) {
+func replaceValue(t testing.TB, store *storage.Store, name string, value []byte) (stored vclock.Object) {
 	t.Helper()
 	done := make(chan error, 1)
 	store.Put(storage.Put{Key: storage.Key{Name: name}, Write: vclock.Write{TakeLocal: true, Value: value}, Done: func(o vclock.Object, err error) {

@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"hash/maphash"
 	"slices"
 
 	"cartwheel/internal/base/jsonsyntax"
@@ -61,8 +62,8 @@ const maxSeenTerms = 4096
 type entryStream struct {
 	bucketPrefix, key string
 	yield             func(storage.IndexEntry) bool
-	isStopped         bool // yield has returned false
-	seen              map[seenTerm]bool
+	isStopped         bool            // yield has returned false
+	seen              map[uint64]bool // by the hash of a seenTerm
 }
 
 type seenTerm struct {
@@ -95,16 +96,17 @@ func (s *entryStream) addTerm(d *definition, field string, t terms.Term) {
 	if s.isStopped {
 		return
 	}
-	term := seenTerm{d.id, field, t.Encode()}
-	if s.seen[term] {
+	encoded := t.Encode()
+	hash := maphash.Comparable(termSeed, seenTerm{d.id, field, encoded})
+	if s.seen[hash] {
 		return
 	}
 
 	if s.seen == nil || len(s.seen) == maxSeenTerms {
-		s.seen = map[seenTerm]bool{}
+		s.seen = map[uint64]bool{}
 	}
-	s.seen[term] = true
+	s.seen[hash] = true
 
-	entry := storage.IndexEntry{Index: d.id, Key: d.entryPrefix(s.bucketPrefix, field) + term.encoded + s.key}
+	entry := storage.IndexEntry{Index: d.id, Key: d.entryPrefix(s.bucketPrefix, field) + encoded + s.key}
 	s.isStopped = !s.yield(entry)
 }

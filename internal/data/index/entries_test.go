@@ -19,7 +19,7 @@ func listEntries(c *catalog, name string, o vclock.Object) []storage.IndexEntry 
 	return nil
 }
 
-func wordCatalog(t *testing.T) (c *catalog, name string) {
+func wordCatalog(t testing.TB) (c *catalog, name string) {
 	c = emptyCatalog.clone()
 	if err := c.declare(props.Scope{Type: "t", Bucket: "b"}, `{"word_bin":""}`); err != nil {
 		t.Fatal(err)
@@ -79,5 +79,22 @@ func TestWriteAddsTheEntriesThatAnOldDeepValueLacks(t *testing.T) {
 		if got := storedEntries(t, store, c.lookup("t", "b", "word_bin").id); !slices.Equal(got, want) {
 			t.Errorf("after the write of %.20s, the index has %q, want %q", value, got, want)
 		}
+	}
+}
+
+func BenchmarkOverwriteOf1000Terms(b *testing.B) {
+	store := openStore(b)
+	c, name := wordCatalog(b)
+	store.SetIndexer(c)
+
+	words := make([]string, 1500)
+	for i := range words {
+		words[i] = fmt.Sprint(i)
+	}
+	o := objectOfWords(b, words[:1000], words[500:])
+
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		replaceValue(b, store, name, o.Siblings[i%2].Value)
 	}
 }
