@@ -31,9 +31,10 @@ func TestRepeatedTermsGiveOneEntry(t *testing.T) {
 	c, name := wordCatalog(t)
 	o := objectOfWords(t, []string{"a", "b", "a"}, []string{"b", "c"})
 	o.Siblings[0].Meta = []vclock.Pair{{Name: headerPrefix + "other_bin", Value: "a"}, {Name: headerPrefix + "word_bin", Value: "a"}}
+	o.Siblings[1].Meta = []vclock.Pair{{Name: headerPrefix + "word_bin", Value: "d"}}
 
-	// The declared index has a, b and c, and the index of headers has a under each field.
-	if got := listEntries(c, name, o); len(got) != 5 {
+	// The declared index has a, b, c and d, and the index of headers has one entry for each header.
+	if got := listEntries(c, name, o); len(got) != 7 {
 		t.Errorf("got the entries %v", got)
 	}
 }

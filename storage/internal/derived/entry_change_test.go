@@ -2,6 +2,7 @@ package derived
 
 import (
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -42,6 +43,7 @@ func TestEveryWayOfComparingEntriesAgrees(t *testing.T) {
 
 		change := NewEntryChange(before, after)
 		change.List(int64(random.IntN(4000)))
+		change.List(int64(random.IntN(4000)))
 		if !maps.Equal(setOf(change.Added()), wantAdded) || !maps.Equal(setOf(change.Removed()), wantRemoved) {
 			t.Fatalf("the change from %v to %v is wrong", oldList, newList)
 		}
@@ -49,6 +51,17 @@ func TestEveryWayOfComparingEntriesAgrees(t *testing.T) {
 		isUnchanged := len(wantAdded)+len(wantRemoved) == 0
 		if change.IsEmpty() && !isUnchanged || (change.Bytes() == 0) != isUnchanged {
 			t.Fatalf("the change from %v to %v has %d bytes", oldList, newList, change.Bytes())
+		}
+
+		change = NewEntryChange(before, after)
+		change.AddAll()
+		change.List(4000)
+		if !maps.Equal(setOf(change.Added()), without(newList, nil)) || !maps.Equal(setOf(change.Removed()), wantRemoved) {
+			t.Fatalf("the change from %v to %v does not add all new entries", oldList, newList)
+		}
+
+		for range subtract(after, before, 5) {
+			break // A stream that continues makes the loop panic.
 		}
 
 		limit := 1 + random.IntN(20)
@@ -65,5 +78,25 @@ func TestListLimitsTheOldAndNewEntriesTogether(t *testing.T) {
 		if change.List(maxBytes); change.IsEmpty() != wantListed {
 			t.Errorf("with a limit of %d bytes, IsEmpty returns %v", maxBytes, !wantListed)
 		}
+	}
+}
+
+func TestPartsDivideTheHashes(t *testing.T) {
+	var entries []IndexEntry
+	for i := range 10_000 {
+		entries = append(entries, IndexEntry{1, fmt.Sprint(i)})
+	}
+
+	set, total := entrySet{seed: maphash.MakeSeed(), parts: 10}, 0
+	for ; set.part < set.parts; set.part++ {
+		total += set.fill(slices.Values(entries), len(entries))
+	}
+	if total != len(entries) {
+		t.Errorf("the parts have %d hashes in total, want %d", total, len(entries))
+	}
+
+	set.part = 0
+	if set.fill(slices.Values(entries), 5); len(set.hashes) != 5 {
+		t.Errorf("the set has %d hashes, but its limit is 5", len(set.hashes))
 	}
 }
