@@ -145,7 +145,7 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 		var reader sync.WaitGroup
 		defer reader.Wait()
 		reader.Go(func() {
-			if err := m.Store.Names(false, func(*storage.Names) error { time.Sleep(time.Minute); return nil }); err != nil {
+			if err := m.Store.Range("", func(*storage.Cursor) error { time.Sleep(time.Minute); return nil }); err != nil {
 				t.Error(err)
 			}
 		})

@@ -119,7 +119,7 @@ type Node struct {
 	// Background repair (repair.go, reap.go).
 	repair repair
 
-	// Other services (features.go, listing.go, backup.go).
+	// Other services (features.go, scan.go, backup.go).
 	workers  worker.Group
 	propSync *propsync.Service
 	ranges   *rangeService

@@ -24,14 +24,14 @@ const (
 // uses nor changes the cache, so a job that reads a whole bucket does not evict the clients' records.
 //
 // GetMany leaves out the corrupt records, and stops at the record that exceeds a total of maxBytes.
-// Its errors are those of [Store.Names] and [Names.Err].
+// Its errors are those of [Store.Range] and [Cursor.Err].
 func (s *Store) GetMany(keys []Key, maxBytes int64, visit func(index int, o vclock.Object)) error {
 	wanted := groupByPartition(keys)
 	partitions := slices.Sorted(maps.Keys(wanted))
 
-	return s.Names(false, func(n *Names) error {
+	return s.Range("", func(n *Cursor) error {
 		r := manyReader{names: n, bytesLeft: maxBytes, visit: visit}
-		preload := func(ahead *Names, partition uint16) { r.preload(ahead, partition, wanted[partition]) }
+		preload := func(ahead *Cursor, partition uint16) { r.preload(ahead, partition, wanted[partition]) }
 
 		for i := 0; i < len(partitions) && r.mayContinue(); i++ {
 			if n.ShouldPreload() {
@@ -64,7 +64,7 @@ func groupByPartition(keys []Key) map[uint16][]wantedName {
 
 // manyReader is the state of one GetMany.
 type manyReader struct {
-	names     *Names
+	names     *Cursor
 	bytesLeft int64
 	visit     func(index int, o vclock.Object)
 	// walkScore counts the walks that have reached all their names, less those that have not.
@@ -117,7 +117,7 @@ func (r *manyReader) deliver(partition uint16, w wantedName, st storedRecord) bo
 
 // preload makes the moves and lookups of readPartition. It runs concurrently, so it must not modify
 // r. The real read reports any error.
-func (r *manyReader) preload(ahead *Names, partition uint16, names []wantedName) {
+func (r *manyReader) preload(ahead *Cursor, partition uint16, names []wantedName) {
 	if r.prefersWalk(names) {
 		names = ahead.walkTo(partition, names, func(wantedName, bool) bool { return true })
 	}
@@ -133,7 +133,7 @@ func (r *manyReader) preload(ahead *Names, partition uint16, names []wantedName)
 // walkTo moves to each of the ascending names in turn, and tells arrive whether the current record
 // has that name. It stops if the next name is far away, if the iterator fails, or if arrive returns
 // false. It returns the names that it has not reached.
-func (n *Names) walkTo(partition uint16, names []wantedName, arrive func(w wantedName, isFound bool) bool) (rest []wantedName) {
+func (n *Cursor) walkTo(partition uint16, names []wantedName, arrive func(w wantedName, isFound bool) bool) (rest []wantedName) {
 	n.SetPrefix(commonPrefix(names[0].name, names[len(names)-1].name))
 	hasRecord := n.Seek(partition, names[0].name)
 

@@ -25,7 +25,7 @@ var rangeReads = map[string]func(s *Store, visit func(name string)) error{
 		}})
 	},
 	"Names": func(s *Store, visit func(string)) error {
-		return s.Names(false, func(n *Names) error {
+		return s.Range("", func(n *Cursor) error {
 			for ok := n.Seek(7, ""); ok; ok = n.Next() {
 				visit(string(n.Name()))
 			}

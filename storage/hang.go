@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,7 @@ const drainPollInterval = 10 * time.Millisecond
 func (s *Store) Hung() error { return s.queue.hangErr() }
 
 // AwaitWrites waits until the writes that were submitted before the call have been committed or
-// discarded, even if the store has failed. Unlike Names, it returns an error if the disk hangs.
+// discarded, even if the store has failed. It returns an error if the disk hangs.
 func (s *Store) AwaitWrites() error {
 	if err := s.awaitQueuedWrites(); err != nil {
 		return err
@@ -108,3 +109,16 @@ func (c *claim) finishApplying() { c.state.Store(claimFree) }
 func (c *claim) release() bool { return c.state.CompareAndSwap(claimFree, claimReleased) }
 
 func (c *claim) isReleased() bool { return c.state.Load() == claimReleased }
+
+// awaitQueuedWrites returns when all operations that were submitted before the call have completed. Later operations
+// do not wait for it.
+func (s *Store) awaitQueuedWrites() error {
+	done := make(chan error, 1)
+	s.submit(&op{kind: opAwait, size: opOverheadBytes, doneMerge: func(err error) { done <- err }})
+
+	err := <-done
+	if errors.Is(err, ErrFenced) {
+		return nil // The store accepts no writes, so there are none to wait for.
+	}
+	return err
+}

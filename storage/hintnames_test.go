@@ -3,12 +3,13 @@ package storage
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"cartwheel/vclock"
 )
 
-// HintNames finds the hints of one owner and partition, with their objects, and no other records.
+// Range finds the hints of one owner and partition, with their objects, and no other records.
 func TestHintNames(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	for _, owner := range []string{"", "a", "ab"} {
@@ -20,7 +21,7 @@ func TestHintNames(t *testing.T) {
 		}
 	}
 	var got []string
-	err := s.HintNames("a", func(n *Names) error {
+	err := s.Range("a", func(n *Cursor) error {
 		for _, p := range []uint16{2, 1, 0} {
 			for ok := n.Seek(p, fmt.Sprint("a", p, "-1")); ok; ok = n.Next() {
 				live, err := n.Live(nil)
@@ -40,7 +41,7 @@ func TestHintNames(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
-	if err := s.HintNames("", func(*Names) error { return nil }); err == nil {
+	if err := s.Range(strings.Repeat("o", 1000), func(*Cursor) error { return nil }); err == nil {
 		t.Error("an empty owner was accepted")
 	}
 }

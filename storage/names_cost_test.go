@@ -14,7 +14,7 @@ const listedPartitions = 16
 // listPrefix returns the names with a prefix from the first listedPartitions partitions.
 func listPrefix(t *testing.T, s *Store, hint, prefix, from string) (names []string) {
 	t.Helper()
-	err := s.iterateNames(hint, false, func(n *Names) error {
+	err := s.Range(hint, func(n *Cursor) error {
 		n.SetPrefix(prefix)
 		for p := range uint16(listedPartitions) {
 			for ok := n.Seek(p, from); ok; ok = n.Next() {
@@ -48,7 +48,7 @@ func TestNamesReuseTheirIterator(t *testing.T) {
 	skipUnlessPatched(t, "narrow-iterator")
 	s := mustOpen(t, smallConfig(t.TempDir()))
 
-	err := s.Names(false, func(n *Names) error {
+	err := s.Range("", func(n *Cursor) error {
 		n.Seek(0, "")
 		first := n.it
 		n.Seek(1, "")
@@ -67,7 +67,7 @@ func TestNamesKeepTheirSnapshot(t *testing.T) {
 	s := layoutStore{Store: mustOpen(t, smallConfig(t.TempDir())), t: t}
 	s.write("old")
 
-	err := s.Names(false, func(n *Names) error {
+	err := s.Range("", func(n *Cursor) error {
 		n.Seek(0, "")
 		s.remove("old")
 		s.write("new")

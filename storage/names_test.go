@@ -15,7 +15,7 @@ import (
 // walkNames returns all names in a partition starting at from, the names of the live objects, and
 // the names of the corrupt records.
 func walkNames(s *Store, partition uint16, from string) (all, live, damaged []string, err error) {
-	err = s.Names(false, func(n *Names) error {
+	err = s.Range("", func(n *Cursor) error {
 		for ok := n.Seek(partition, from); ok; ok = n.Next() {
 			name := string(n.Name())
 			all = append(all, name)
@@ -81,14 +81,14 @@ func TestNamesEqualScan(t *testing.T) {
 	}
 }
 
-// Names.Object returns the same objects as Get, including large and deleted objects.
+// Cursor.Object returns the same objects as Get, including large and deleted objects.
 func TestNamesHaveObjects(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	for i, w := range []vclock.Write{{Value: []byte("v")}, {Value: []byte(repeated(120_000, "v"))}, {Deleted: true}} {
 		mustPut(t, s, Key{Partition: 3, Name: fmt.Sprint("k", i)}, w)
 	}
 	found := 0
-	err := s.Names(false, func(n *Names) error {
+	err := s.Range("", func(n *Cursor) error {
 		for ok := n.Seek(3, ""); ok; ok = n.Next() {
 			got, err := n.Object()
 			want, werr := s.Get(Key{Partition: 3, Name: string(n.Name())})
@@ -127,12 +127,12 @@ func TestNamesReportCorruption(t *testing.T) {
 	}
 }
 
-// Lists limit their pages with Names.Bytes, so it must include chunks.
+// Lists limit their pages with Cursor.Bytes, so it must include chunks.
 func TestNamesBytesIncludesChunks(t *testing.T) {
 	const size = 100_000
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	mustPut(t, s, key("a"), blindWrite(repeated(size, "v")))
-	err := s.Names(false, func(n *Names) error {
+	err := s.Range("", func(n *Cursor) error {
 		if !n.Seek(7, "") {
 			t.Fatal("no record")
 		}
@@ -153,7 +153,7 @@ func TestCloseStopsNames(t *testing.T) {
 		mustPut(t, s, key(fmt.Sprint(i)), blindWrite("v"))
 	}
 	closed := make(chan struct{})
-	err := s.Names(false, func(n *Names) error {
+	err := s.Range("", func(n *Cursor) error {
 		if !n.Seek(7, "") || !n.Next() {
 			t.Error("nothing there")
 		}
@@ -177,7 +177,7 @@ func TestCloseStopsNames(t *testing.T) {
 		t.Error(err)
 	}
 	<-closed
-	if err := s.Names(false, func(*Names) error { return nil }); !errors.Is(err, ErrClosed) {
+	if err := s.Range("", func(*Cursor) error { return nil }); !errors.Is(err, ErrClosed) {
 		t.Error(err)
 	}
 }
@@ -195,9 +195,9 @@ func BenchmarkNames(b *testing.B) {
 	}
 }
 
-// With settled, Names includes all writes that were submitted earlier, even if they were not
+// After AwaitWrites, Range includes all writes that were submitted earlier, even if they were not
 // committed yet. A failed store is read in its current state.
-func TestSettledNamesIncludeQueuedWrites(t *testing.T) {
+func TestAwaitWritesWaitsForQueuedWrites(t *testing.T) {
 	h := newBatchGate()
 	s := mustOpenHooked(t, smallConfig(t.TempDir()), h.hooks)
 	mustPutHeld(t, s, h, key("first"), blindWrite("v"))
@@ -207,7 +207,12 @@ func TestSettledNamesIncludeQueuedWrites(t *testing.T) {
 		}
 	}})
 	names := func(settled bool) (n int) {
-		err := s.Names(settled, func(n2 *Names) error {
+		if settled {
+			if err := s.AwaitWrites(); err != nil {
+				t.Error(err)
+			}
+		}
+		err := s.Range("", func(n2 *Cursor) error {
 			for ok := n2.Seek(key("").Partition, ""); ok; ok = n2.Next() {
 				n++
 			}
@@ -258,7 +263,7 @@ func TestNamesInLastWriteWinsBuckets(t *testing.T) {
 	}
 	calls := 0
 	live := func(lossy func([]byte) bool) (names []string) {
-		err := s.Names(true, func(n *Names) error {
+		err := s.Range("", func(n *Cursor) error {
 			for ok := n.Seek(key("").Partition, ""); ok; ok = n.Next() {
 				lives, err := n.Live(lossy)
 				if err != nil {

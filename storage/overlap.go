@@ -109,14 +109,14 @@ func (s *Store) reservePreloaders(wanted int) int {
 }
 
 // ShouldPreload is [Preloader.NextStep] for a walk whose steps are partitions.
-func (n *Names) ShouldPreload() bool { return n.preloader.NextStep() }
+func (n *Cursor) ShouldPreload() bool { return n.preloader.NextStep() }
 
 // Preload calls try concurrently for the first few of the upcoming partitions, each time with an
 // iterator of its own, and waits for the calls. try should make the moves that the walk will make,
 // and must not read values.
-func (n *Names) Preload(upcoming []uint16, try func(ahead *Names, partition uint16)) {
+func (n *Cursor) Preload(upcoming []uint16, try func(ahead *Cursor, partition uint16)) {
 	n.preloader.load(len(upcoming), func(i int) {
-		ahead := &Names{s: n.s, txn: n.txn, hint: n.hint, prefixLen: n.prefixLen, namePrefix: n.namePrefix, isPreload: true}
+		ahead := &Cursor{s: n.s, txn: n.txn, hint: n.hint, prefixLen: n.prefixLen, namePrefix: n.namePrefix, isPreload: true}
 		defer func() { ahead.it.Close() }()
 
 		start := n.s.startStep()

@@ -106,7 +106,7 @@ func benchmarkListSeeks(b *testing.B) {
 		}
 	}
 
-	seekAll := func(names *Names) error {
+	seekAll := func(names *Cursor) error {
 		for p := range uint16(partitions) {
 			if !names.Seek(p, "") {
 				b.Errorf("partition %d is empty", p)
@@ -118,7 +118,7 @@ func benchmarkListSeeks(b *testing.B) {
 	s := mustOpen(b, cfg)
 	cpu := cpuTime(b)
 	for b.Loop() {
-		if err := s.Names(false, seekAll); err != nil {
+		if err := s.Range("", seekAll); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -22,7 +22,7 @@ import (
 //	Get          yes              waits for the semaphore   is an error
 //	committer    yes              is read immediately       counts as missing (see loadRecord)
 //	Scan         no               is read immediately       is an Item with Err
-//	Names.Live   no               is usually not read       is an error; iteration continues
+//	Cursor.Live   no               is usually not read       is an error; iteration continues
 //
 // A record is very large if it does not fit in one database value. It is then in a blob file or split into chunks.
 // Scans bypass the cache, because they must detect corruption in the database.

@@ -62,7 +62,7 @@ func (s *Store) Scan(r Scan) error {
 	if err := r.validate(); err != nil {
 		return err
 	}
-	c := cursor{s: s, scan: r}
+	c := scanner{s: s, scan: r}
 	var onSnapshot func(uint64)
 	if r.Began != nil {
 		// Ingested records can appear in an older snapshot, but not in an iterator that is already open.
@@ -146,8 +146,8 @@ func (s *Store) acquireSnapshot(onSnapshot func(at uint64)) (uint64, error) {
 	return a.at, a.err
 }
 
-// cursor iterates over the records of a Scan's range.
-type cursor struct {
+// scanner iterates over the records of a Scan's range.
+type scanner struct {
 	s    *Store
 	txn  engine.Snapshot
 	scan Scan
@@ -158,7 +158,7 @@ type cursor struct {
 }
 
 // open creates the iterator for a snapshot. It reads nothing from the disk.
-func (c *cursor) open(at uint64) {
+func (c *scanner) open(at uint64) {
 	defer engine.RecoverRead(&c.openErr)
 	c.txn = c.s.db.At(at)
 	c.it, c.openErr = c.txn.NewIterator(c.scan.keyPrefix())
@@ -166,7 +166,7 @@ func (c *cursor) open(at uint64) {
 
 // next returns the next record. ok is false at the end of the range. If corruption has stopped the
 // iterator, ok is false and st.err is set, and next must not be called again.
-func (c *cursor) next() (k Key, st storedRecord, ok bool) {
+func (c *scanner) next() (k Key, st storedRecord, ok bool) {
 	k = Key{Partition: c.scan.Partition, Hint: c.scan.Hint}
 	defer func() { // See engine.RecoverRead.
 		if p := recover(); p != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // Ring changes and lists rely on this wait, which matters most when the queue is full.
-func TestSettledNamesWaitForAFullQueue(t *testing.T) {
+func TestAwaitWritesWaitsForAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := smallConfig(t.TempDir())
 		cfg.MaxQueueOps = 1
@@ -23,7 +23,10 @@ func TestSettledNamesWaitForAFullQueue(t *testing.T) {
 		}
 		defer mustClose(t, s)
 		s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(vclock.Object, error) {}})
-		if err := s.Names(true, func(n *Names) error {
+		if err := s.AwaitWrites(); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Range("", func(n *Cursor) error {
 			if !n.Seek(7, "") {
 				t.Error("the walk lacks a write that the store had accepted")
 			}
@@ -34,10 +37,10 @@ func TestSettledNamesWaitForAFullQueue(t *testing.T) {
 	})
 }
 
-// Every list waits for the earlier writes, so that wait must not put later writes behind an upload.
-func TestSettledNamesDelayNoLaterWrite(t *testing.T) {
+// The wait for earlier writes must not put later writes behind an upload.
+func TestAwaitWritesDelaysNoLaterWrite(t *testing.T) {
 	list := func(f *blockedFiles) {
-		f.recordEvent("list", f.s.Names(true, func(*Names) error { return nil }))
+		f.recordEvent("list", f.s.AwaitWrites())
 	}
 	withBlockedFiles(t, func(t *testing.T, f *blockedFiles) {
 		f.stage("a")
@@ -56,7 +59,7 @@ func TestSettledNamesDelayNoLaterWrite(t *testing.T) {
 		f.stage("a")
 		go list(f)
 		time.Sleep(2 * f.s.cfg.CommitTimeout)
-		f.expect("a: fenced", "list")
+		f.expect("a: fenced", "list: fenced")
 
 		f.release(nil)
 		f.expect()

@@ -144,7 +144,7 @@ func (u *unreadableStore) expectUnreadable(k Key) {
 	_, errs["get"] = u.Get(k)
 	_, errs["put"] = put(u.Store, k, replacingWrite("new"))
 	errs["scan"] = u.Scan(Scan{Partition: k.Partition, Visit: func(Item) bool { return true }})
-	errs["a list that ignores errors"] = u.Names(false, func(n *Names) error {
+	errs["a list that ignores errors"] = u.Range("", func(n *Cursor) error {
 		for more := n.Seek(k.Partition, ""); more; more = n.Next() {
 			_, _ = n.Object()
 		}

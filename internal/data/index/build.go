@@ -106,13 +106,13 @@ func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definiti
 		}
 		start := buildStep{catalog: c, index: d, partitions: s.cfg.View().Ring.Partitions(), next: from}
 		step := start
-		err := s.cfg.Store.Names(false, step.read)
+		err := s.cfg.Store.Range("", step.read)
 		if err == nil && step.hasSkipped {
 			// A queued write may have read a valid copy of the corrupt record from the cache. It then adds no entries
 			// for the terms that it keeps, so the step must see that write.
 			step = start
 			if err = s.cfg.Store.AwaitWrites(); err == nil {
-				err = s.cfg.Store.Names(false, step.read)
+				err = s.cfg.Store.Range("", step.read)
 			}
 		}
 		if err != nil {
@@ -206,7 +206,7 @@ func (b *buildStep) isFull() bool {
 	return b.records >= stepRecords || b.bytes >= stepBytes || b.entries.isFull() || b.lastRecord != nil
 }
 
-func (b *buildStep) read(names *storage.Names) error {
+func (b *buildStep) read(names *storage.Cursor) error {
 	if b.index != headersIndex {
 		names.SetPrefix(b.index.scope.NamePrefix())
 	}
@@ -230,7 +230,7 @@ func (b *buildStep) read(names *storage.Names) error {
 	}
 }
 
-func (b *buildStep) addRecord(name string, names *storage.Names) {
+func (b *buildStep) addRecord(name string, names *storage.Cursor) {
 	b.records, b.bytes = b.records+1, b.bytes+names.Bytes()
 	o, err := names.Object()
 	if err != nil {

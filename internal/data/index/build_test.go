@@ -76,7 +76,7 @@ func TestBuildWritesTheEntriesOfALargeRecordInPieces(t *testing.T) {
 	}
 	for from, _ := store.IndexState(d.id); !from.Ready; from, _ = store.IndexState(d.id) {
 		step := buildStep{catalog: c, index: d, partitions: 1, next: from}
-		must(t, store.Names(false, step.read))
+		must(t, store.Range("", step.read))
 		largestPiece = max(largestPiece, len(step.entries.keys))
 		must(t, s.writeStep(t.Context(), &step, from))
 	}

@@ -150,7 +150,7 @@ func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t
 		if d == headersIndex {
 			return nil
 		}
-		return s.cfg.Store.Names(false, func(names *storage.Names) error { return s.tallyRecords(&t, d, req.target, partitions, names) })
+		return s.cfg.Store.Range("", func(names *storage.Cursor) error { return s.tallyRecords(&t, d, req.target, partitions, names) })
 	})
 	if err != nil {
 		return t, fmt.Errorf("count the values with terms: %w", err)
@@ -159,7 +159,7 @@ func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t
 }
 
 // tallyRecords adds the values that a read would show to t.
-func (s *Service) tallyRecords(t *tally, d *definition, target scan.IndexTarget, partitions []uint16, names *storage.Names) error {
+func (s *Service) tallyRecords(t *tally, d *definition, target scan.IndexTarget, partitions []uint16, names *storage.Cursor) error {
 	shown := visibilityOf(s.cfg.Props().Bucket(string(target.Type), string(target.Bucket)))
 	records, bytes, start, now := 0, int64(0), time.Now(), s.cfg.Store.Now()
 	names.SetPrefix(bucketPrefixOf(target))
@@ -167,7 +167,7 @@ func (s *Service) tallyRecords(t *tally, d *definition, target scan.IndexTarget,
 	for i, p := range partitions {
 		// Only the count of a small bucket reaches many partitions.
 		if names.ShouldPreload() && records < i {
-			names.Preload(partitions[i:], func(ahead *storage.Names, partition uint16) { ahead.Seek(partition, "") })
+			names.Preload(partitions[i:], func(ahead *storage.Cursor, partition uint16) { ahead.Seek(partition, "") })
 		}
 		for ok := names.Seek(p, ""); ok; ok = names.Next() {
 			if t.isPartial = records >= countRecords || bytes >= countBytes || records > 0 && time.Since(start) >= countTime; t.isPartial {

@@ -26,12 +26,12 @@ func (s *LocalStore) Walk(hintsFor string, read func(Walker) error) error {
 		key, err := ring.ParseName(string(name))
 		return err == nil && set.Bucket(key.Type, key.Bucket).Lossy()
 	}
-	walk := func(names *storage.Names) error { return read(storeWalker{names, isLossy}) }
+	walk := func(names *storage.Cursor) error { return read(storeWalker{names, isLossy}) }
 
 	if hintsFor == "" {
-		return s.Store.Names(false, walk)
+		return s.Store.Range("", walk)
 	}
-	return s.IfCurrent(func() error { return s.Store.HintNames(hintsFor, walk) })
+	return s.IfCurrent(func() error { return s.Store.Range(hintsFor, walk) })
 }
 
 // HintOwners implements [Store].
@@ -72,14 +72,14 @@ func (s *LocalStore) Get(partitions []uint16, names []string, maxBytes int, onDi
 
 // storeWalker adapts the store's iterator to Walker.
 type storeWalker struct {
-	*storage.Names
+	*storage.Cursor
 	isLossy func(name []byte) bool
 }
 
-func (w storeWalker) Live() (bool, error) { return w.Names.Live(w.isLossy) }
+func (w storeWalker) Live() (bool, error) { return w.Cursor.Live(w.isLossy) }
 
 func (w storeWalker) Preload(upcoming []uint16, try func(Walker, uint16)) {
 	if w.ShouldPreload() {
-		w.Names.Preload(upcoming, func(ahead *storage.Names, partition uint16) { try(storeWalker{ahead, w.isLossy}, partition) })
+		w.Cursor.Preload(upcoming, func(ahead *storage.Cursor, partition uint16) { try(storeWalker{ahead, w.isLossy}, partition) })
 	}
 }

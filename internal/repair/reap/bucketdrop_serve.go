@@ -64,15 +64,11 @@ func (s *expiredScan) scanStore(store *storage.Store) error {
 	slices.Sort(owners)
 
 	for _, owner := range owners {
-		scan := func(names *storage.Names) error { return s.scanPartitions(names, owner) }
-		var err error
-		switch {
-		case owner < s.From.Hint:
-		case owner == "":
-			err = store.Names(false, scan)
-		default:
-			err = store.HintNames(owner, scan)
+		if owner < s.From.Hint {
+			continue
 		}
+
+		err := store.Range(owner, func(names *storage.Cursor) error { return s.scanPartitions(names, owner) })
 		if err != nil || s.response.Next != nil {
 			return err
 		}
@@ -81,7 +77,7 @@ func (s *expiredScan) scanStore(store *storage.Store) error {
 }
 
 // scanPartitions scans the hints for one owner, or the local records if hint is "".
-func (s *expiredScan) scanPartitions(names *storage.Names, hint string) error {
+func (s *expiredScan) scanPartitions(names *storage.Cursor, hint string) error {
 	var from storePosition
 	if hint == s.From.Hint {
 		from = s.From
@@ -121,7 +117,7 @@ func (s *expiredScan) isFull() bool {
 }
 
 // examine selects the iterator's current record if the drop frees its values.
-func (s *expiredScan) examine(names *storage.Names, key storage.Key) error {
+func (s *expiredScan) examine(names *storage.Cursor, key storage.Key) error {
 	s.names++
 	isLive, err := names.Live(func([]byte) bool { return s.bucket.LastWriteWins })
 	if err != nil || isLive {

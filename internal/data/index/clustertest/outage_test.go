@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/testkit/nodetest"

@@ -14,10 +14,10 @@ import (
 	"cartwheel/vclock"
 )
 
-// Names iterates over the names of the local records, or of one owner's hints, at one snapshot. It
-// can also report whether each object is live. It may be used only by the function that is passed
-// to [Store.Names], on that function's goroutine.
-type Names struct {
+// Cursor iterates over the local records, or over one owner's hints, at one snapshot. It reads only
+// as much of a record as its caller asks for: the name, whether the object is live, or the object.
+// It may be used only by the function that is passed to [Store.Range], on that function's goroutine.
+type Cursor struct {
 	s         *Store
 	txn       engine.Snapshot
 	it        *engine.Iterator
@@ -36,34 +36,15 @@ type Names struct {
 	isPreload bool // another iterator will repeat the moves, and report any corruption
 }
 
-// Names calls read with an iterator over the local records, and returns read's error. It returns
-// ErrClosed if Close has been called. While read runs, the database keeps every version that was
-// replaced after the snapshot, so read should return within seconds. Close stops the iterator at
-// its next step, and waits for read.
+// Range calls read with a cursor over the hints for the owner hint, or over the local records if hint
+// is "". The snapshot contains every write that the store acknowledged before the call.
 //
-// If settled is true, the snapshot includes all writes that were submitted before this call. Names
-// then waits in the write queue, so it must not be called from a callback of the store. If the
-// store has failed or hangs, Names reads the current state without waiting (see AwaitWrites).
-func (s *Store) Names(settled bool, read func(*Names) error) error {
-	return s.iterateNames("", settled, read)
-}
-
-// HintNames is like [Store.Names], but iterates over the hints that are stored for one owner. The
-// snapshot contains every hint that the store acknowledged before the call and has not dropped.
-func (s *Store) HintNames(owner string, read func(*Names) error) error {
-	if owner == "" || len(owner) > codec.MaxHintOwnerBytes {
-		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", codec.MaxHintOwnerBytes, len(owner))
-	}
-	return s.iterateNames(owner, false, read)
-}
-
-// iterateNames implements Names and HintNames. hint is the owner whose hints are read, or "" for
-// the local records.
-func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error) error {
-	if settled {
-		if err := s.awaitQueuedWrites(); err != nil {
-			return err
-		}
+// Range returns read's error, or ErrClosed if Close has been called. While read runs, the database
+// keeps every version that was replaced after the snapshot, so read should return within seconds.
+// Close stops the cursor at its next step, and waits for read.
+func (s *Store) Range(hint string, read func(*Cursor) error) error {
+	if len(hint) > codec.MaxHintOwnerBytes {
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", codec.MaxHintOwnerBytes, len(hint))
 	}
 
 	at, err := s.db.Snapshots.Acquire()
@@ -71,7 +52,7 @@ func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error)
 		return err
 	}
 	defer s.db.Snapshots.Release(at)
-	n := &Names{s: s, txn: s.db.At(at), now: s.cfg.Now(), hint: hint, prefixLen: codec.KeyBytes(Key{Hint: hint})}
+	n := &Cursor{s: s, txn: s.db.At(at), now: s.cfg.Now(), hint: hint, prefixLen: codec.KeyBytes(Key{Hint: hint})}
 	n.preloader = s.NewPreloader()
 	defer func() { n.it.Close() }()
 
@@ -82,30 +63,17 @@ func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error)
 	return err
 }
 
-// awaitQueuedWrites returns when all operations that were submitted before the call have completed. Later operations
-// do not wait for it.
-func (s *Store) awaitQueuedWrites() error {
-	done := make(chan error, 1)
-	s.submit(&op{kind: opAwait, size: opOverheadBytes, doneMerge: func(err error) { done <- err }})
-
-	err := <-done
-	if errors.Is(err, ErrFenced) {
-		return nil // The store accepts no writes, so there are none to wait for.
-	}
-	return err
-}
-
 // SetNow sets the time at which Live decides whether a value has expired. The default is the time of the snapshot.
-func (n *Names) SetNow(now time.Time) { n.now = now }
+func (n *Cursor) SetNow(now time.Time) { n.now = now }
 
 // SetPrefix hides the records whose names lack the prefix. Call it before Seek. Without a prefix, a
 // move may step over the delete markers of all later names in the partition.
-func (n *Names) SetPrefix(prefix string) { n.namePrefix = prefix }
+func (n *Cursor) SetPrefix(prefix string) { n.namePrefix = prefix }
 
 // Seek moves to the first record of the partition whose name is greater than or equal to name, and
 // reports whether there is one. If there is none, Err distinguishes the end of the partition from
 // an error.
-func (n *Names) Seek(partition uint16, name string) bool {
+func (n *Cursor) Seek(partition uint16, name string) bool {
 	n.s.db.CountListSeek()
 	n.partition = partition
 	n.seekBuf = codec.RecordKeyspace.AppendPartitionPrefix(n.seekBuf[:0], n.hint, partition)
@@ -125,7 +93,7 @@ func (n *Names) Seek(partition uint16, name string) bool {
 // A seek in Badger steps over delete markers until it has found two live keys or has left the
 // iterator's prefix. With one prefix for all partitions, every seek could therefore pass the
 // markers of all later buckets and partitions.
-func (n *Names) confineTo(prefix []byte) (err error) {
+func (n *Cursor) confineTo(prefix []byte) (err error) {
 	if n.it != nil && bytes.Equal(prefix, n.keyPrefix) {
 		return nil
 	}
@@ -150,23 +118,23 @@ func (n *Names) confineTo(prefix []byte) (err error) {
 
 // Next moves to the next record of the partition, and reports whether there is one. It must not be
 // called after Seek or Next has returned false.
-func (n *Names) Next() bool { return n.advance(func() { n.it.Next() }) }
+func (n *Cursor) Next() bool { return n.advance(func() { n.it.Next() }) }
 
 // Name returns the name of the current record. The slice is never empty, and is valid until the
 // next Seek or Next.
-func (n *Names) Name() []byte { return n.key[n.prefixLen:] }
+func (n *Cursor) Name() []byte { return n.key[n.prefixLen:] }
 
 // keyOf returns the key of the record with this name in the current partition.
-func (n *Names) keyOf(name string) Key { return Key{Partition: n.partition, Name: name, Hint: n.hint} }
+func (n *Cursor) keyOf(name string) Key { return Key{Partition: n.partition, Name: name, Hint: n.hint} }
 
 // Err returns the error that stopped the iterator, or nil at the end of a partition. The error is
 // ErrClosed, or wraps ErrUnreadable or ErrCorrupt. Corruption has already been counted and reported to the observers.
-func (n *Names) Err() error { return n.err }
+func (n *Cursor) Err() error { return n.err }
 
 // advance calls step, which moves Badger's iterator, and reports whether the new position is a
 // valid record of the current partition. It sets n.err if the store is closing or the position is
 // corrupt.
-func (n *Names) advance(step func()) bool {
+func (n *Cursor) advance(step func()) bool {
 	n.key = nil
 	if n.err == nil && n.s.db.Snapshots.IsClosed() {
 		n.err = ErrClosed
@@ -189,7 +157,7 @@ func (n *Names) advance(step func()) bool {
 }
 
 // fail stops the iterator with err, reports the named record as corrupt, and returns false.
-func (n *Names) fail(name string, err error) bool {
+func (n *Cursor) fail(name string, err error) bool {
 	n.key, n.err = nil, err
 	if !n.isPreload {
 		n.s.reportIfCorrupt(n.keyOf(name), storedRecord{err: err})
@@ -199,7 +167,7 @@ func (n *Names) fail(name string, err error) bool {
 
 // catchPanic calls step, and converts a panic into an error. Badger panics on
 // some corrupt blocks (see engine.RecoverRead).
-func (n *Names) catchPanic(step func()) (err error) {
+func (n *Cursor) catchPanic(step func()) (err error) {
 	defer engine.RecoverRead(&err)
 	step()
 	return nil
@@ -212,7 +180,7 @@ func (n *Names) catchPanic(step func()) (err error) {
 // Of a large object, Live reads only the outline or the first chunk if that is enough. If an error wraps
 // ErrCorrupt, the corruption has been counted and reported to the observers, and the iteration can
 // continue. Any other error also ends the iteration, so that no caller skips an intact record.
-func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
+func (n *Cursor) Live(lossy func(name []byte) bool) (live bool, err error) {
 	if e := n.catchPanic(func() { live, err = n.isCurrentLive(lossy) }); e != nil {
 		err = e
 	}
@@ -224,7 +192,7 @@ func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
 }
 
 // reportRecord handles the error of the current record, if any, as Live describes.
-func (n *Names) reportRecord(k Key, st storedRecord) {
+func (n *Cursor) reportRecord(k Key, st storedRecord) {
 	n.s.reportIfCorrupt(k, st)
 	if isUnavailable(st.err) {
 		n.err = st.err
@@ -232,7 +200,7 @@ func (n *Names) reportRecord(k Key, st storedRecord) {
 }
 
 // isCurrentLive implements Live. It reads the value in place, so most records need no copy.
-func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
+func (n *Cursor) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 	var large codec.ChunkHeader
 	var withoutOutline blob.Ref
 	// The iterator owns value, so no part of it may be retained after this function returns.
@@ -274,7 +242,7 @@ func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 
 // isRecordLive is like Live, but for the encoded record in body. If body is only a prefix of the
 // record, an error may just mean that the prefix is too short.
-func (n *Names) isRecordLive(body []byte, lossy func([]byte) bool) (bool, error) {
+func (n *Cursor) isRecordLive(body []byte, lossy func([]byte) bool) (bool, error) {
 	live, err := vclock.RecordLives(body, n.now, func() bool { return lossy != nil && lossy(n.Name()) })
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -285,7 +253,7 @@ func (n *Names) isRecordLive(body []byte, lossy func([]byte) bool) (bool, error)
 // isChunkedRecordLive is like Live, but for a chunked record. Tombstones are small, so the first
 // chunk is usually enough. The whole record is read if it has several siblings in a last-write-wins
 // bucket, and for objects that another program has written.
-func (n *Names) isChunkedRecordLive(k Key, h codec.ChunkHeader, lossy func([]byte) bool) (bool, error) {
+func (n *Cursor) isChunkedRecordLive(k Key, h codec.ChunkHeader, lossy func([]byte) bool) (bool, error) {
 	key := codec.ChunkKey(k, h.Generation, 0)
 	value, err := n.txn.GetCopy(key)
 	if err != nil {
@@ -307,7 +275,7 @@ func (n *Names) isChunkedRecordLive(k Key, h codec.ChunkHeader, lossy func([]byt
 }
 
 // Object reads and returns the current record's object. It handles corruption as Live does.
-func (n *Names) Object() (vclock.Object, error) {
+func (n *Cursor) Object() (vclock.Object, error) {
 	k := n.keyOf(string(n.Name()))
 	st := n.s.readItem(n.txn, k, n.it.Item(), readAll)
 	n.reportRecord(k, st)
@@ -315,7 +283,7 @@ func (n *Names) Object() (vclock.Object, error) {
 }
 
 // AppendObject appends the encoding of what Object returns. A small record is not decoded for that.
-func (n *Names) AppendObject(dst []byte) ([]byte, error) {
+func (n *Cursor) AppendObject(dst []byte) ([]byte, error) {
 	var encoded []byte
 	_ = n.catchPanic(func() { // Object reports any error.
 		_ = n.it.Item().Value(func(value []byte) error {
@@ -351,7 +319,7 @@ func objectIn(record []byte) []byte {
 
 // Bytes returns the size of the current record including its chunks or blob file, which is about what Object
 // reads. Live may read less.
-func (n *Names) Bytes() int64 {
+func (n *Cursor) Bytes() int64 {
 	size := n.it.Item().ValueSize()
 	if size == codec.SealBytes+codec.ChunkHeaderBytes {
 		value, _ := n.it.Item().ValueCopy() // Ignore corruption here, because Live and Object report it.
@@ -361,7 +329,7 @@ func (n *Names) Bytes() int64 {
 }
 
 // blobRef returns the blob reference of the current record, which is zero if the record has none or is corrupt.
-func (n *Names) blobRef() (ref blob.Ref) {
+func (n *Cursor) blobRef() (ref blob.Ref) {
 	if !n.s.blobs.InUse.Load() {
 		return blob.Ref{}
 	}
