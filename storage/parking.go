@@ -2,8 +2,9 @@ package storage
 
 import (
 	"slices"
-	"sync"
 	"time"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // While reads wait for the disk, the committer does not risk such a wait itself, because all writes
@@ -29,7 +30,7 @@ type parking struct {
 
 	parked  map[Key]bool
 	loaded  chan Key // has space for every parked key
-	readers sync.WaitGroup
+	readers concurrent.Pool
 	repairs repairReads
 
 	// oldestRead restarts whenever another key becomes the oldest. The watchdog thus notices one hung
