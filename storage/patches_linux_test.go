@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -89,6 +90,25 @@ func BenchmarkPatches(b *testing.B) {
 		}
 	})
 	b.Run("narrow-iterator", benchmarkListSeeks)
+	b.Run("memtable-filter", benchmarkMissingKeys)
+}
+
+// benchmarkMissingKeys looks for keys that fall between the 20,000 keys of a memtable.
+func benchmarkMissingKeys(b *testing.B) {
+	const keys = 20_000
+	db := openBareDB(b, Config{Dir: b.TempDir(), Durability: OS}, nil)
+	db.fill(keys, 100)
+	txn := db.NewTransactionAt(math.MaxUint64, false)
+	defer txn.Discard()
+
+	random := rand.New(rand.NewPCG(1, 2))
+	cpu := cpuTime(b)
+	for b.Loop() {
+		if _, err := txn.Get(append(numberedKey(random.IntN(keys)), 0)); !errors.Is(err, badger.ErrKeyNotFound) {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N), "cpu-ns/op")
 }
 
 // benchmarkListSeeks seeks once in every partition of a store with four tables, as a short list does.

@@ -13,7 +13,9 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"cartwheel/storage/internal/lsm"
 )
@@ -189,6 +191,33 @@ func TestGetSkipsOlderTables(t *testing.T) {
 	}
 	if allocations[3] > allocations[0]+2 {
 		t.Errorf("allocations of a get with the key in 1 to 4 tables: %v", allocations)
+	}
+}
+
+func TestMemTableFilterRulesOutOnlyMissingKeys(t *testing.T) {
+	skipUnlessPatched(t, "memtable-filter")
+	const keys, valueBytes = 10_000, 100
+	memTable := skl.NewSkiplist(keys * (valueBytes + 100))
+	filter, hasFilter := any(memTable).(interface{ MayContain(key []byte) bool })
+	if !hasFilter {
+		t.Fatal("the memtable has no filter")
+	}
+
+	for i := range keys {
+		memTable.Put(y.KeyWithTs(numberedKey(i), 1), y.ValueStruct{Value: make([]byte, valueBytes)})
+	}
+
+	needlessSearches := 0
+	for i := range keys {
+		if found := memTable.Get(y.KeyWithTs(numberedKey(i), 2)); found.Version != 1 {
+			t.Fatalf("key %d has the version %d", i, found.Version)
+		}
+		if filter.MayContain(y.KeyWithTs(numberedKey(keys+i), 2)) {
+			needlessSearches++
+		}
+	}
+	if needlessSearches > keys/20 { // The hash has a random seed. The usual share is 1.5%.
+		t.Errorf("%d of %d missing keys pass the filter", needlessSearches, keys)
 	}
 }
 

@@ -13,6 +13,35 @@ var speedups = []patch{
 		},
 	},
 	{
+		name:   "memtable-filter",
+		reason: "A memtable has no bloom filter, so a get searches its skip list for every new key, and for every key that is only in the tables.",
+		tests:  []string{"TestMemTableFilterRulesOutOnlyMissingKeys"},
+		edits: []edit{
+			{"skl/skl.go", "\tOnClose func()\n", "\tOnClose func()\n\tfilter  []atomic.Uint64 // a bloom filter of the keys without their versions\n"},
+			{"skl/skl.go", "head: head, arena: arena}", "head: head, arena: arena, filter: make([]atomic.Uint64, 1+arenaSize/1024)}"},
+			{"skl/skl.go", "\ts.arena = nil\n", "\ts.arena = nil\n\ts.filter = nil\n"},
+			{"skl/skl.go", "func (s *Skiplist) getHeight() ", `// filterBits returns the bits of a key. They are all in one word, so that they cost one cache miss.
+func (s *Skiplist) filterBits(key []byte) (word *atomic.Uint64, bits uint64) {
+	hash := z.MemHash(y.ParseKey(key))
+	return &s.filter[hash>>18%uint64(len(s.filter))], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63)
+}
+
+// MayContain returns false only if no version of the key has been put.
+func (s *Skiplist) MayContain(key []byte) bool {
+	word, bits := s.filterBits(key)
+	return word.Load()&bits == bits
+}
+
+func (s *Skiplist) getHeight() `},
+			{"skl/skl.go", "Put(key []byte, v y.ValueStruct) {\n", "Put(key []byte, v y.ValueStruct) {\n\tword, bits := s.filterBits(key)\n\tword.Or(bits)\n"},
+			{"skl/skl.go", "Get(key []byte) y.ValueStruct {\n", `Get(key []byte) y.ValueStruct {
+	if !s.MayContain(key) {
+		return y.ValueStruct{}
+	}
+`},
+		},
+	},
+	{
 		name:   "narrow-iterator",
 		reason: "An iterator's prefix cannot change, so a list would need a new iterator for each partition.",
 		tests:  []string{"TestNamesReuseTheirIterator"},
