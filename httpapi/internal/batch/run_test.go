@@ -30,6 +30,7 @@ type slowCoordinator struct {
 	inFlight, maxInFlight atomic.Int64
 	mu                    sync.Mutex
 	order                 map[string][]string // values by key
+	grouped               []string            // the values of the puts in a quorum.Group
 }
 
 func (s *slowCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
@@ -46,6 +47,9 @@ func (s *slowCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.
 		return quorum.PutResult{}, ctx.Err()
 	}
 	s.mu.Lock()
+	if _, isMember := ctx.(*quorum.Member); isMember {
+		s.grouped = append(s.grouped, string(r.Value))
+	}
 	s.order[r.Key.Key] = append(s.order[r.Key.Key], string(r.Value))
 	s.mu.Unlock()
 	return s.Cluster.Put(ctx, r)
@@ -113,6 +117,55 @@ func TestBatchRunsKeysConcurrentlyAndEachKeyInOrder(t *testing.T) {
 			`{"op":"put","key":"a","value":"3"}`, `{"op":"put","key":"b","value":"2"}`)
 		if took := time.Since(start); took != 3*time.Second || strings.Join(s.order["a"], "") != "123" || strings.Join(s.order["b"], "") != "12" {
 			t.Errorf("took %v, in the order %v", took, s.order)
+		}
+	})
+}
+
+// A write is grouped if it can start at once. The next group starts when the whole window is free.
+func TestWritesStartInGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, a := newSlowCoordinator(t)
+		put := func(key, value string) string { return fmt.Sprintf(`{"op":"put","key":%q,"value":%q}`, key, value) }
+
+		var lines []string
+		for i := range wideWindow - 2 {
+			lines = append(lines, put(fmt.Sprint(i), "first window"))
+		}
+		lines = slices.Insert(lines, 1, put("large", strings.Repeat("v", 100<<10)))
+		lines = slices.Insert(lines, len(lines)-1, put("0", "waits for its key"))
+		lines = append(lines, put("1", "second window"))
+
+		start := time.Now()
+		sendBatch(t, a, BatchPath, lines...)
+
+		want := append(slices.Repeat([]string{"first window"}, wideWindow-2), "second window")
+		if took := time.Since(start); took != 3*time.Second || !slices.Equal(s.grouped, want) {
+			t.Errorf("the batch took %v, and has grouped %.20q", took, slices.Compact(s.grouped))
+		}
+	})
+}
+
+func TestOneBatchOnASmallNodeGetsTheWideWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newSlowCoordinator(t)
+		a, err := httpapi.New(httpapi.Config{Coordinator: s, Properties: s, Node: s, MaxBatches: 4})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var lines []string
+		for i := range wideWindow {
+			lines = append(lines, fmt.Sprintf(`{"op":"put","key":"k%d","value":"v"}`, i))
+		}
+		var batches sync.WaitGroup
+		for range 2 {
+			batches.Go(func() { sendBatch(t, a, BatchPath, lines...) })
+			synctest.Wait()
+		}
+		batches.Wait()
+
+		if got := s.maxInFlight.Load(); got != wideWindow+BatchWindow {
+			t.Errorf("%d puts ran at once", got)
 		}
 	})
 }
