@@ -33,9 +33,6 @@ const (
 	// failure of an owner.
 	dropAttempts   = 3
 	dropRetryDelay = time.Second
-	// dropRechecks is how often a key that is still listed is deleted again. The rechecks span
-	// several rounds of hinted handoff.
-	dropRechecks = 30
 	// dropBusyTimeout is how long a key waits for busy owners. An owner with a full disk is busy
 	// while it reclaims the space of the keys that have been deleted so far.
 	dropBusyTimeout = 5 * time.Minute
@@ -82,6 +79,7 @@ type drop struct {
 	mayMissWrites        atomic.Bool  // such a list has had gaps
 	keptFutureKeys       atomic.Bool  // a key was kept whose timestamp lies in the future
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
+	hasCountedKept       bool         // an earlier pass has counted the kept keys
 	freeErr              error        // why expired values may remain; set before the drop ends
 }
 
@@ -246,7 +244,9 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.run(ctx, stop)
+		if err := d.run(ctx); err != nil {
+			stop(err)
+		}
 		d.freeExpired(ctx)
 	}()
 	tick := time.NewTicker(dropReportInterval)
@@ -263,37 +263,20 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 	}
 }
 
-// run deletes the keys that the bucket's list contains, except those written after the cutoff, and
-// updates the drop's counters. It passes errors to stop, which must cancel ctx.
-//
-// A list also sees writes that exist only as hints, but a read does not. A second pass therefore
-// rechecks the keys that are still listed after the first.
-func (d *drop) run(ctx context.Context, stop func(error)) {
+// run deletes the keys of the drop, except those written after the cutoff, and updates the drop's counters.
+func (d *drop) run(ctx context.Context) error {
 	var total int64
 	err := d.readRange(func(q scan.Query) (err error) {
 		total, err = d.group.cfg.Lister.Count(ctx, q)
 		return err
 	})
-	if err = cmp.Or(err, d.checkOwners()); err != nil {
-		stop(err)
-	}
-	if err != nil || total == 0 {
-		return
-	}
-	d.total.Store(total)
-	d.forEachKey(ctx, stop, func(ctx context.Context, key string, read *quorum.GetResult) error {
-		kept, err := d.deleteWithRetries(ctx, key, read)
-		if kept {
-			d.kept.Add(1)
-		}
+	if err = cmp.Or(err, d.checkOwners()); err != nil || total == 0 {
 		return err
-	})
-	if ctx.Err() == nil {
-		d.forEachKey(ctx, stop, d.deleteUntilUnlisted)
 	}
-	if err := d.checkOwners(); err != nil {
-		stop(err)
-	}
+
+	d.total.Store(total)
+	err = d.deleteAll(ctx)
+	return cmp.Or(err, d.checkOwners())
 }
 
 // freeExpired frees the space of the expired values, which the list omits and the drop does not count.
@@ -345,32 +328,6 @@ func (d *drop) checkOwners() error {
 	return nil
 }
 
-var errStillListed = errors.New("the key's latest write has not reached a majority of its owners yet; " +
-	"repeat the drop when hinted handoff has finished")
-
-// deleteUntilUnlisted deletes a key repeatedly until lists no longer show it, and gives up after
-// dropRechecks tries. It keeps a key that was written after the cutoff.
-func (d *drop) deleteUntilUnlisted(ctx context.Context, key string, read *quorum.GetResult) error {
-	for range dropRechecks {
-		if kept, err := d.deleteWithRetries(ctx, key, read); kept || err != nil {
-			return err
-		}
-		read = nil
-		listed := false
-		err := d.readRange(func(q scan.Query) error {
-			q.Prefix, q.Limit = key, 1
-			return d.group.cfg.Lister.List(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
-		})
-		if err != nil || !listed {
-			return err
-		}
-		if err := timeutil.Sleep(ctx, dropRetryDelay); err != nil {
-			return err
-		}
-	}
-	return errStillListed
-}
-
 // dropCause formats an error of the coordinator as one line for the client. For a missed quorum, it
 // includes the first replica's error.
 func dropCause(err error) string {
@@ -388,16 +345,34 @@ func dropCause(err error) string {
 	return line
 }
 
-// deleteWithRetries deletes a key, and gives up after dropAttempts failures. An exhausted memory
-// budget does not count as a failure, nor does a busy owner within dropBusyTimeout. kept is true if
-// the key was written after the cutoff and was therefore not deleted. read, if not nil, serves the
-// first attempt.
-func (d *drop) deleteWithRetries(ctx context.Context, name string, read *quorum.GetResult) (kept bool, err error) {
-	key := d.bucket
-	key.Key = name
-	for start, failures, isRetry := time.Now(), 0, false; ; {
-		kept, err := d.deleteIfOld(ctx, key, read, isRetry)
-		read = nil
+func (d *drop) keyOf(name string) ring.Key {
+	return ring.Key{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Key: name}
+}
+
+// deleteWithRetries deletes the key of a row unless it was written after the cutoff, and gives up after
+// dropAttempts failures. An exhausted memory budget does not count as a failure, nor does a busy owner
+// within dropBusyTimeout. If member is not nil, the first attempt trusts the row, and belongs to that member.
+func (d *drop) deleteWithRetries(ctx context.Context, row *scan.Row, member *quorum.Member) error {
+	for start, failures, isRetry := time.Now(), 0, false; ; member = nil {
+		var kept bool
+		var err error
+		switch {
+		case member != nil:
+			kept, err = d.deleteIfOld(member, d.keyOf(row.Key), row.Object)
+			member.Leave()
+		case d.consistent:
+			kept, err = d.deleteVersionIfOld(ctx, d.keyOf(row.Key))
+		default:
+			kept, err = d.readAndDelete(ctx, row, isRetry)
+		}
+
+		if kept && !d.hasCountedKept {
+			d.kept.Add(1)
+		}
+		if errors.Is(err, errMissedWrite) {
+			return err
+		}
+
 		// An exhausted memory budget is no failure, because the other workers will release their
 		// memory.
 		if !errors.Is(err, quorum.ErrQuotaExceeded) {
@@ -407,10 +382,10 @@ func (d *drop) deleteWithRetries(ctx context.Context, name string, read *quorum.
 			}
 		}
 		if err == nil || failures == dropAttempts {
-			return kept, err
+			return err
 		}
 		if timeutil.Sleep(ctx, dropRetryDelay) != nil {
-			return false, err
+			return err
 		}
 	}
 }
@@ -425,25 +400,42 @@ func ownerIsBusy(err error) bool {
 	})
 }
 
-// deleteIfOld reads a key unless read has its result, replaces its values by a tombstone and counts
-// the key as dropped. If a value was written after the cutoff, it deletes nothing and returns true.
-// If isRetry is true, it also rewrites an existing tombstone, which the earlier attempt may have
-// left on too few owners.
-func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetResult, isRetry bool) (kept bool, err error) {
-	if d.consistent {
-		return d.deleteVersionIfOld(ctx, key)
-	}
-	c := d.group.cfg.Background.Coordinator
-	got, err := d.readKey(ctx, key, read)
-	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(d.group.cfg.Clock.Now(), false) {
+// readAndDelete reads the key of a row, and deletes both what it has read and the row's versions like
+// deleteIfOld. If isRetry is true, it also rewrites an existing tombstone, which the earlier attempt
+// may have left on too few owners.
+func (d *drop) readAndDelete(ctx context.Context, row *scan.Row, isRetry bool) (kept bool, err error) {
+	key := d.keyOf(row.Key)
+	got, err := d.group.cfg.Background.Coordinator.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})
+	if err != nil {
 		return false, err
 	}
-	d.unchargedBytes.Add(int64(got.Object.Size()))
-	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && d.keeps(s.Time) }) {
+
+	known, _ := vclock.MergeOrLater(got.Object, row.Object)
+	hasDataType := d.options.DataType != crdt.None || crdt.HasState(crdt.Counter, known)
+
+	switch {
+	case known.Missing(), !isRetry && !known.Lives(d.group.cfg.Clock.Now(), false):
+		return false, nil
+	case hasDataType && row.HasWriteBeyond(got.Object) && !d.keepsAny(known):
+		return false, errMissedWrite
+	}
+	return d.deleteIfOld(ctx, key, known)
+}
+
+// keepsAny reports whether any value of an object was written after the cutoff.
+func (d *drop) keepsAny(o vclock.Object) bool {
+	return slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && d.keeps(s.Time) })
+}
+
+// deleteIfOld replaces the values of a key's object by a tombstone, and counts the key as dropped. If a
+// value was written after the cutoff, it deletes nothing and returns true.
+func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, o vclock.Object) (kept bool, err error) {
+	d.unchargedBytes.Add(int64(o.Size()))
+	if d.keepsAny(o) {
 		return true, nil
 	}
-	_, err = c.Delete(ctx, quorum.DeleteRequest{
-		Key: key, Context: got.Object.Context(), HasContext: true, HasReadCounter: crdt.HasState(crdt.Counter, got.Object), Options: d.options,
+	_, err = d.group.cfg.Background.Coordinator.Delete(ctx, quorum.DeleteRequest{
+		Key: key, Context: o.Context(), HasContext: true, HasReadCounter: crdt.HasState(crdt.Counter, o), Options: d.options,
 	})
 	if refused, ok := err.(*quorum.RefusedError); ok && refused.Reason == quorum.OldContext {
 		return true, nil // The counter or sketch has been updated since the read.

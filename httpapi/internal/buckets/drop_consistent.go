@@ -43,8 +43,6 @@ func (d *drop) deleteVersionIfOld(ctx context.Context, key ring.Key) (kept bool,
 
 // expireVersion reads a linearizable key, which makes its proposer replace an expired value with a tombstone.
 func (d *drop) expireVersion(ctx context.Context, name string) error {
-	key := d.bucket
-	key.Key = name
-	_, err := d.group.cfg.Background.Linearizable.Do(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: d.options.Timeout})
+	_, err := d.group.cfg.Background.Linearizable.Do(ctx, cas.Request{Key: d.keyOf(name), Kind: register.Get, Timeout: d.options.Timeout})
 	return err
 }

@@ -45,7 +45,7 @@ func TestDropDeletesOnlyTheOldVersionThatItRead(t *testing.T) {
 			}
 		}
 		d := &drop{group: New(Config{Background: &Background{Linearizable: key}}), before: cutoff, consistent: true}
-		kept, err := d.deleteIfOld(t.Context(), ring.Key{}, nil, false)
+		kept, err := d.deleteVersionIfOld(t.Context(), ring.Key{})
 		if err != nil || kept != test.wantKept || (key.state.Value != nil) != kept || (d.dropped.Load() == 0) != kept {
 			t.Errorf("%+v: kept %v, %v, with the value %v and %d keys dropped", test, kept, err, key.state.Value, d.dropped.Load())
 		}

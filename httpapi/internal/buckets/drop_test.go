@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/data/scan"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -34,7 +35,7 @@ func TestDropWaitsForMemory(t *testing.T) {
 		c := &outOfMemoryCoordinator{}
 		g := New(Config{Background: &Background{Coordinator: c}})
 		g.RegisterRoutes(web.NewRouter(web.Config{}))
-		if _, err := (&drop{group: g}).deleteWithRetries(t.Context(), "k", nil); err != nil {
+		if err := (&drop{group: g}).deleteWithRetries(t.Context(), &scan.Row{Key: "k"}, nil); err != nil {
 			t.Errorf("after %d reads: %v", c.reads, err)
 		}
 	})
@@ -68,7 +69,7 @@ func TestDropKeepsAKeyWhoseTotalItCannotRemove(t *testing.T) {
 	g.RegisterRoutes(web.NewRouter(web.Config{}))
 	d := &drop{group: g, before: time.Now()}
 
-	if kept, err := d.deleteWithRetries(t.Context(), "k", nil); !kept || err != nil || d.dropped.Load() != 0 {
-		t.Errorf("kept is %t, the error is %v, and %d keys count as dropped", kept, err, d.dropped.Load())
+	if err := d.deleteWithRetries(t.Context(), &scan.Row{Key: "k"}, nil); d.kept.Load() != 1 || err != nil || d.dropped.Load() != 0 {
+		t.Errorf("%d keys are kept, the error is %v, and %d keys count as dropped", d.kept.Load(), err, d.dropped.Load())
 	}
 }

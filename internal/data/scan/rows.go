@@ -2,8 +2,10 @@ package scan
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cartwheel/quorum"
@@ -49,21 +51,49 @@ func (r *Row) CanReplaceRead(now time.Time, levels ...quorum.Level) bool {
 // AddTo merges the row of a read of q into the result of a quorum read, which does not see hints and
 // may have used fewer owners. It reports whether that result has lacked a write.
 func (r *Row) AddTo(ctx context.Context, read vclock.Object, lister Lister, q Query) (merged vclock.Object, wasMissed bool, err error) {
-	if r.Object.Missing() {
+	if !r.HasWriteBeyond(read) {
 		return read, false, nil
 	}
 
-	merged, _ = vclock.MergeOrLater(read, r.Object)
-	switch {
-	case merged.Digest() == read.Digest():
-		return read, false, nil
-	case r.HasValues:
-		return merged, true, nil
+	whole := r.Object
+	if !r.HasValues {
+		whole, err = lister.Load(ctx, q, r.Key)
 	}
-
-	whole, err := lister.Load(ctx, q, r.Key)
 	merged, _ = vclock.MergeOrLater(read, whole)
 	return merged, true, err
+}
+
+// HasWriteBeyond reports whether the row has a write that the result of a quorum read lacks.
+func (r *Row) HasWriteBeyond(read vclock.Object) bool {
+	if r.Object.Missing() {
+		return false
+	}
+
+	merged, _ := vclock.MergeOrLater(read, r.Object)
+	return merged.Digest() != read.Digest()
+}
+
+var errPageFull = errors.New("the page is full")
+
+// ReadPage returns the first rows of q, which must have a limit. The page also ends with the row
+// that reaches maxBytes. isLast says that the range has no further rows.
+func ReadPage(ctx context.Context, lister Lister, q Query, maxBytes int) (page []Row, isLast bool, err error) {
+	err = lister.Rows(ctx, q, func(rows []Row) error {
+		for _, row := range rows {
+			row.Key = strings.Clone(row.Key) // A name pins the member's whole page.
+			page = append(page, row)
+
+			if maxBytes -= len(row.Key) + row.Object.Size(); maxBytes <= 0 {
+				return errPageFull
+			}
+		}
+		return nil
+	})
+
+	if errors.Is(err, errPageFull) {
+		return page, false, nil
+	}
+	return page, len(page) < q.Limit, err
 }
 
 // Rows implements [Lister].

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
@@ -82,9 +83,9 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 	})
 }
 
-// Two fallbacks have acknowledged a write that no read of the owners can see yet. A drop must not
-// report success while that key is still listed, whether or not the owners have an older value.
-func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
+// Two fallbacks have acknowledged a write that no read of the owners can see yet. The drop's tombstone
+// replaces that write, whether or not the owners have an older value.
+func TestDropDeletesWritesThatExistOnlyAsHints(t *testing.T) {
 	longtest.Heavy(t)
 	for _, older := range []bool{false, true} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -97,15 +98,49 @@ func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
 			for i := range 2 {
 				nodes[3+i].StoreHint(nodes[i], k, nodetest.NewObject(2, now, false))
 			}
-			drop := func() nodetest.Response { return nodes[2].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "") }
-			nodetest.WantContains(t, drop(), "repeat the drop when hinted handoff has finished")
 
-			time.AfterFunc(5*time.Second, func() { nodetest.PauseRepair(nodes, false) })
-			nodetest.WantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
+			nodetest.WantContains(t, nodes[2].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":1,"kept":0,"done":true`)
+			nodes[0].WantList(nodetest.KeyQueries[0], nil)
+
+			nodetest.PauseRepair(nodes, false)
 			env.AwaitInSync(nodes)
 			nodes[0].WantList(nodetest.KeyQueries[0], nil)
 		})
 	}
+}
+
+// The delete of a data type removes only what its owner has. A drop must not report success while
+// an update exists only as hints.
+func TestDropWaitsForUpdatesThatExistOnlyAsHints(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const bucket = "/v1/types/counters/buckets/b"
+		nodes := env.StartCluster(5)
+		nodes[0].Want(http.StatusNoContent, "POST", bucket+"/datatypes/other", "1")
+		env.AwaitMetadata(nodes)
+		nodetest.PauseRepair(nodes, true)
+
+		key := ring.Key{Type: "counters", Bucket: "b", Key: "k"}
+		replica := crdt.Replica{Actors: vclock.NewActors(2), Time: vclock.TimeOf(time.Now().Add(-time.Second)), MaxBytes: 1 << 20}
+		record, _, err := crdt.Apply(vclock.Record{}, &crdt.Update{Operation: crdt.Increment(5)}, replica)
+		if err != nil {
+			t.Fatal(err)
+		}
+		order := nodetest.PreferenceIndices(nodes, key)
+		for i := range 2 {
+			nodes[order[3+i]].StoreHint(nodes[order[i]], key, record.Object)
+		}
+
+		drop := func() nodetest.Response {
+			return nodes[2].Want(http.StatusOK, "DELETE", bucket+"?confirm=b&prefix=k", "")
+		}
+		nodetest.WantContains(t, drop(), "repeat the drop when hinted handoff has finished")
+
+		time.AfterFunc(5*time.Second, func() { nodetest.PauseRepair(nodes, false) })
+		nodetest.WantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
+		env.AwaitInSync(nodes)
+		nodes[0].Want(http.StatusNotFound, "GET", bucket+"/datatypes/k", "")
+	})
 }
 
 func TestDropWithABrokenLink(t *testing.T) {
@@ -192,4 +227,26 @@ func TestNoSlipWidensADrop(t *testing.T) {
 			nodetest.WantContains(t, m.Want(200, "DELETE", bucket+"?confirm=b", "{}"), `Z","total":1,"dropped":1,"kept":0,"done":true`)
 		}
 	})
+}
+
+// If the last write wins, a tombstone hides whatever was written since the read. Only then does a drop read each key again.
+func TestDropReadsKeysAgainOnlyIfTheLastWriteWins(t *testing.T) {
+	for allowMult, wantReads := range map[bool]uint64{true: 0, false: 20} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/props", fmt.Sprintf(`{"props":{"allow_mult":%t}}`, allowMult), nodetest.AsJSON...)
+			env.AwaitMetadata(nodes)
+			for _, key := range nodetest.NumberedKeys("k", 20) {
+				nodes[0].Put(key, "v")
+			}
+			env.AwaitInSync(nodes)
+			time.Sleep(time.Millisecond) // The cutoff must be later than the writes.
+
+			before := nodes[0].Coordinator().Stats().Gets
+			nodetest.WantContains(t, nodes[0].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":20,"kept":0,"done":true`)
+			if reads := nodes[0].Coordinator().Stats().Gets - before; reads != wantReads {
+				t.Errorf("with allow_mult=%t, %d keys were read again", allowMult, reads)
+			}
+		})
+	}
 }

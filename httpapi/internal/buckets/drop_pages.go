@@ -1,0 +1,186 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/scan"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+)
+
+const (
+	// A drop reads a page of keys, and then deletes them together, so that the deletes share their
+	// commits. A page costs a seek in every partition, however few keys it has. The pages therefore
+	// grow until one takes dropPageTime, which limits the age of a row and the burst between two waits.
+	minDropPageKeys = 16
+	maxDropPageKeys = 1024
+	dropPageBytes   = 4 << 20
+	dropPageTime    = 500 * time.Millisecond
+	// maxDropReads limits the keys of a page that are read by themselves at once.
+	maxDropReads = 128
+
+	// dropRechecks is how often a drop returns to the keys whose latest write no read has found.
+	// The rechecks span several rounds of hinted handoff.
+	dropRechecks = 30
+
+	// This node pays one unit of its throttle for coordinating the deletes of coordinatedPerUnit
+	// keys. Each owner pays one unit for a key.
+	coordinatedPerUnit = 4
+	typicalOwners      = 3
+)
+
+var errMissedWrite = errors.New("the key's latest write has not reached a majority of its owners yet; " +
+	"repeat the drop when hinted handoff has finished")
+
+// deleteAll deletes the keys of the drop. A range read also sees writes that exist only as hints, but the
+// delete of a data type removes only what its owner has. Such keys therefore wait for a further pass.
+func (d *drop) deleteAll(ctx context.Context) error {
+	for pass, start := 0, ""; ; pass++ {
+		missed, err := d.deleteFrom(ctx, start)
+		switch {
+		case err != nil || missed == "":
+			return err
+		case pass == dropRechecks:
+			return keyError(missed, errMissedWrite)
+		}
+
+		d.hasCountedKept = true
+		start = missed
+		if err := timeutil.Sleep(ctx, dropRetryDelay); err != nil {
+			return err
+		}
+	}
+}
+
+// deleteFrom makes one pass over the keys from start on, at the rate of the repair throttles. It
+// returns the first key that must wait, or "".
+func (d *drop) deleteFrom(ctx context.Context, start string) (firstMissed string, err error) {
+	for keys, isLast := minDropPageKeys, false; !isLast; {
+		began := time.Now()
+		var page []scan.Row
+		if page, isLast, err = d.readPage(ctx, start, keys); err != nil || len(page) == 0 {
+			return firstMissed, err
+		}
+
+		missed, err := d.deleteThrottled(ctx, page)
+		if err != nil {
+			return "", err
+		}
+		if firstMissed == "" {
+			firstMissed = missed
+		}
+		start = page[len(page)-1].Key + "\x00"
+		keys = nextPageKeys(keys, time.Since(began))
+	}
+	return firstMissed, nil
+}
+
+// nextPageKeys returns the size of the page that follows one with the given size and duration.
+func nextPageKeys(keys int, took time.Duration) int {
+	switch {
+	case took < dropPageTime/2:
+		return min(2*keys, maxDropPageKeys)
+	case took > dropPageTime:
+		return max(keys/2, minDropPageKeys)
+	}
+	return keys
+}
+
+func (d *drop) readPage(ctx context.Context, start string, keys int) (page []scan.Row, isLast bool, err error) {
+	err = d.readRange(func(q scan.Query) error {
+		q.Start, q.Limit = start, keys
+		page, isLast, err = scan.ReadPage(ctx, d.group.cfg.Lister, q, dropPageBytes)
+		return err
+	})
+	return page, isLast, err
+}
+
+// deleteThrottled is like deletePage, but also waits until the throttles allow the next page. A wait
+// before the deletes would let the rows grow old.
+func (d *drop) deleteThrottled(ctx context.Context, page []scan.Row) (firstMissed string, err error) {
+	steps, ctx := errgroup.WithContext(ctx)
+	steps.Go(func() error { return d.waitForThrottles(ctx, page) })
+	steps.Go(func() (err error) {
+		firstMissed, err = d.deletePage(ctx, page)
+		return err
+	})
+
+	err = steps.Wait()
+	return firstMissed, err
+}
+
+// waitForThrottles charges this node for coordinating the deletes of a page and for the values that
+// it has read, and charges the owners for the deletes.
+func (d *drop) waitForThrottles(ctx context.Context, page []scan.Row) error {
+	background := d.group.cfg.Background
+	readCost := throttle.ScanCost(0, int(d.unchargedBytes.Swap(0)))
+
+	if background.ChargeOwners == nil {
+		return background.Wait(ctx, max(typicalOwners*len(page), readCost))
+	}
+
+	if err := background.Wait(ctx, max(len(page)/coordinatedPerUnit, readCost)); err != nil {
+		return err
+	}
+
+	keys := make([]ring.Key, len(page))
+	for i := range page {
+		keys[i] = d.keyOf(page[i].Key)
+	}
+	return background.ChargeOwners(ctx, keys)
+}
+
+// deletePage deletes the keys of a page, and returns the first key that must wait, or "".
+func (d *drop) deletePage(ctx context.Context, page []scan.Row) (firstMissed string, err error) {
+	deletes, ctx := errgroup.WithContext(ctx)
+	isMissed := make([]bool, len(page))
+	readSlots := make(chan struct{}, maxDropReads)
+	now := d.group.cfg.Clock.Now()
+
+	// If the last write wins, a tombstone also hides what was written since the read. Such a key is
+	// therefore read just before its delete.
+	trustsRows := !d.consistent && !d.options.Lossy
+
+	var together quorum.Group
+	starter := together.Join(ctx) // The first deletes wait until the last one has joined.
+
+	for i := range page {
+		row := &page[i]
+		var member *quorum.Member
+		if trustsRows && row.CanReplaceRead(now, d.options.R, d.options.PR) {
+			member = together.Join(ctx)
+		}
+
+		deletes.Go(func() error {
+			if member == nil {
+				readSlots <- struct{}{}
+				defer func() { <-readSlots }()
+			}
+
+			err := d.deleteWithRetries(ctx, row, member)
+			if isMissed[i] = errors.Is(err, errMissedWrite); err == nil || isMissed[i] {
+				return nil
+			}
+			return keyError(row.Key, err)
+		})
+	}
+
+	starter.Leave()
+	err = deletes.Wait()
+	if i := slices.Index(isMissed, true); i >= 0 {
+		firstMissed = page[i].Key
+	}
+	return firstMissed, err
+}
+
+func keyError(key string, err error) error {
+	return fmt.Errorf("delete the key %q: %s", key, dropCause(err))
+}
