@@ -80,7 +80,8 @@ var (
 	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "scope", "partial"}
 
 	// Riak's clients send props with lists and with requests for properties, and the Go client always sends timeout.
-	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props", "values"}, objects.RendererParams)}
+	keyListRules = &web.QueryRules{Request: "a list of keys",
+		Names: slices.Concat(pagingParams, []string{"keys", "props", "values"}, objects.RendererParams, objects.ListReadParams)}
 	bucketListRules = &web.QueryRules{Request: "a list of buckets", Names: slices.Concat(pagingParams, []string{"buckets", "props"})}
 	typeListRules   = &web.QueryRules{Request: "a list of bucket types", Names: []string{"timeout"}}
 	propsRules      = &web.QueryRules{Request: "a request for properties", Names: []string{"timeout", "props"},

@@ -130,7 +130,7 @@ func TestListRulesMatchParser(t *testing.T) {
 	for noun, rules := range map[string]*web.QueryRules{"keys": keyListRules, "buckets": bucketListRules} {
 		parsed := listParamNames
 		parsed[paramForm] = noun
-		known := slices.Concat(parsed[:], objects.RendererParams)
+		known := slices.Concat(parsed[:], objects.RendererParams, objects.ListReadParams)
 		if noun == "buckets" { // Buckets have no values.
 			known = slices.Delete(parsed[:], paramValues, paramValues+1)
 		}

@@ -27,7 +27,7 @@ func (r *Renderer) RenderRows(ctx context.Context, lister scan.Lister, q scan.Qu
 	now := r.template.Config.Clock.Now()
 	options := &r.template.Options
 	isLinearizable := r.template.Kind != keyops.OrdinaryType
-	needsEachRead := isLinearizable || options.RepairBefore
+	needsEachRead := isLinearizable || options.RepairBefore || r.readsEachKey
 
 	for i := range rows {
 		if needsEachRead || !rows[i].CanReplaceRead(now, options.R, options.PR, options.NodeConfirms) {
