@@ -221,9 +221,7 @@ func (d *drop) lastLine(err error, isV1 bool) dropProgress {
 
 	e := ListError(err)
 	last.Error = e.Message(isV1)
-	if isV1 {
-		last.Code = e.StableCode()
-	}
+	last.Code = e.LateCode(isV1)
 	return last
 }
 

@@ -43,7 +43,7 @@ func AppendGaps(b []byte, gaps coverage.Gaps) []byte {
 func incompleteError(incomplete *scan.IncompleteError) *web.Error {
 	e := web.TryLater(web.Unavailable, incomplete.Error()+"; add partial=true to accept that")
 	if incomplete.Gaps.AreCovered() {
-		return e.WithCode("may_miss_writes")
+		return e.WithCode(web.MayMissWrites)
 	}
 	return e
 }

@@ -99,8 +99,20 @@ func (e *Error) Message(v1 bool) string {
 // AppendError appends the JSON members of an error that ends a response which has already begun.
 func (c *Context) AppendError(b []byte, e *Error) []byte {
 	b, _ = jsontext.AppendQuote(append(b, `"error":`...), e.Message(c.V1)) // The error only reports that invalid UTF-8 was replaced.
-	if c.V1 {
-		b = append(b, `,"code":"`+e.StableCode()+`"`...)
+	if code := e.LateCode(c.V1); code != "" {
+		b = append(b, `,"code":"`+code+`"`...)
 	}
 	return b
+}
+
+// MayMissWrites is the code of a range read that can be repeated with partial=true for a nearly complete result.
+const MayMissWrites = "may_miss_writes"
+
+// LateCode returns the code for an error that is too late for the header, or "". On Riak's paths, such
+// an error keeps Riak's form, unless clients need the code to continue.
+func (e *Error) LateCode(v1 bool) string {
+	if v1 || e.Code == MayMissWrites {
+		return e.StableCode()
+	}
+	return ""
 }
