@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"net/http"
@@ -53,6 +54,7 @@ type batchResultLine struct {
 	Version  string       `json:"version"`
 	Outcome  string       `json:"outcome"`
 	Warning  string       `json:"warning"`
+	Sketch   []byte       `json:"sketch"`
 	batchValue
 	RefreshAt time.Time `json:"refresh_at"`
 }
@@ -77,16 +79,18 @@ type batchValue struct {
 // for a value of a data type.
 type batchBody []byte
 
-// UnmarshalJSON stores the content of a string, and keeps other JSON as it is.
-func (b *batchBody) UnmarshalJSON(data []byte) error {
-	switch data[0] {
+// UnmarshalJSONFrom stores the content of a string, and keeps other JSON as it is.
+func (b *batchBody) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	data, err := dec.ReadValue()
+	if err != nil {
+		return err
+	}
+
+	switch data.Kind() {
 	case 'n': // null
 	case '"':
-		var text string
-		if err := json.Unmarshal(data, &text); err != nil {
-			return err
-		}
-		*b = []byte(text)
+		// The decoder has checked the syntax, so an error only reports that invalid UTF-8 has become U+FFFD.
+		*b, _ = jsontext.AppendUnquote(make([]byte, 0, len(data)), data)
 	default:
 		*b = bytes.Clone(data)
 	}
@@ -220,7 +224,7 @@ func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchK
 		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err, Linearizable: true}
 	case r.Err == nil && (kind == BatchUpdate || a.Type != ""):
 		r.Typed = &TypedValue{
-			Type: a.Type, JSON: json.RawMessage(a.Value), Context: a.Context, Expires: a.Expires,
+			Type: a.Type, JSON: json.RawMessage(a.Value), Context: a.Context, Sketch: a.Sketch, Expires: a.Expires,
 			Receipt: r.Object.Receipt, RequestID: r.RequestID,
 		}
 	}

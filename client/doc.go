@@ -61,7 +61,10 @@
 // [Client.Keys] and [Client.Buckets] return iterators that stream a list of any length in bounded
 // memory. An incomplete list always ends with an error. [Client.KeysPage] and [Client.BucketsPage]
 // return one page at a time. [Client.BatchDo] executes many operations in few requests, but is not
-// a transaction. [Client.Objects] lists keys together with their values.
+// a transaction. [Client.Objects] and [Client.Scan] list keys together with their values.
+//
+// A list, a count or a drop that could miss writes fails; see [ErrMayMissWrites]. With the option
+// Partial, it does what it can, and then reports its gaps.
 //
 // # Secondary indexes
 //

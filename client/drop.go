@@ -27,6 +27,8 @@ type DropOptions struct {
 	// RetryFor is how long a drop that has started keeps trying to resume without making progress,
 	// for example while its only endpoint restarts. With 0, it tries only Config.Retries times.
 	RetryFor time.Duration
+	// Partial deletes the keys that can be listed if the list could miss writes. The drop then ends with [ErrDropPartial].
+	Partial bool
 	// Progress, if not nil, is called about twice a second on the caller's goroutine.
 	Progress func(Dropped)
 }
@@ -44,7 +46,8 @@ type Dropped struct {
 //
 // DropBucket blocks until the drop has finished. Canceling ctx stops the drop. If the response is
 // interrupted, the client resumes the drop, on another endpoint if possible. The result is valid
-// even if there is an error. A [*QuorumError] means that too few nodes responded. See also [ErrDropPartial].
+// even if there is an error. A [*QuorumError] means that too few nodes responded.
+// See also [ErrMayMissWrites] and [ErrDropPartial].
 func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions) (Dropped, error) {
 	return c.dropPatiently(ctx, bucket, url.Values{}, opts)
 }
@@ -80,7 +83,8 @@ func (c *Client) dropPatiently(ctx context.Context, bucket Bucket, query url.Val
 		}
 
 		refusal, isRefused := errors.AsType[*StatusError](err)
-		isPermanent := errors.Is(err, ErrDropPartial) || Denied(err) || isRefused && refusal.Status < 500 && !errors.Is(err, ErrRateLimited)
+		lacksMembers := errors.Is(err, ErrDropPartial) || errors.Is(err, ErrMayMissWrites)
+		isPermanent := lacksMembers || Denied(err) || isRefused && refusal.Status < 500 && !errors.Is(err, ErrRateLimited)
 		if err == nil || !hasStarted || isPermanent || time.Since(failingSince) >= opts.RetryFor {
 			return progress, err
 		}
@@ -100,7 +104,10 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, prog
 	if err != nil {
 		return progress, err
 	}
+	sendsPartial := opts.Partial
 	for failures := 0; ; failures++ {
+		query.Del("partial")
+		setPartial(query, sendsPartial)
 		if !progress.Before.IsZero() {
 			query.Set("before", progress.Before.UTC().Format(time.RFC3339Nano))
 		}
@@ -109,6 +116,10 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, prog
 		})
 		if err != nil {
 			return progress, err
+		}
+		if sendsPartial && resp.refusesPartialDrop() {
+			sendsPartial = false
+			continue
 		}
 		if resp.status != http.StatusOK {
 			return progress, resp.statusError()
@@ -148,6 +159,7 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
 			Partial bool      `json:"partial"`
 			Warning string    `json:"warning"` // takes the place of Partial and Error in the PreviousRelease
 			Error   string    `json:"error"`
+			Code    string    `json:"code"`
 		}
 		body.remaining = maxResponseBytes
 		if err := dec.Decode(&line); err != nil {
@@ -168,7 +180,7 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
 		case line.Done && line.Warning != "":
 			return fmt.Errorf("client: %w: %s", ErrDropPartial, line.Warning)
 		case line.Error != "":
-			return &QuorumError{Endpoint: resp.endpoint, Message: line.Error}
+			return &QuorumError{Endpoint: resp.endpoint, Message: line.Error, code: line.Code}
 		case line.Done:
 			return nil
 		}

@@ -156,13 +156,12 @@ func TestListsRejectInvalidOptions(t *testing.T) {
 
 // An incomplete list always ends with an error.
 func TestIncompleteListsAreErrors(t *testing.T) {
-	syntaxError := json.Unmarshal([]byte("<html>"), new(any))
 	for name, tc := range map[string]struct{ ending, want string }{
 		"an error of the server":   {`{"error":"partition 7 (of 256) cannot be listed completely at the moment"}`, "partition 7"},
 		"a server timeout":         {`{"error":"timeout"}`, "timeout"},
 		"no final chunk":           {" ", "is truncated"},
 		"truncated in a chunk":     {`{"keys":["x`, "is truncated"},
-		"no JSON":                  {`{"keys":["x"]}<html>`, syntaxError.Error()},
+		"no JSON":                  {`{"keys":["x"]}<html>`, "invalid character '<'"},
 		"invalid percent-encoding": {`{"keys":["%zz"]}{"keys":[]}`, "percent-encoded"},
 		"a chunk without a list":   {`{}`, "is truncated"},
 		"buckets instead of keys":  {`{"buckets":[]}`, "is truncated"},

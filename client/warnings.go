@@ -17,7 +17,7 @@ func (c *Client) reportWarning(resp *response) { c.warn(resp.header.Get(headerWa
 
 // warn passes a warning to Config.OnWarning or logs it, unless the text is empty.
 func (c *Client) warn(text string) {
-	switch {
+	switch text = withoutListWarnings(text); {
 	case text == "":
 	case c.cfg.OnWarning != nil:
 		c.cfg.OnWarning(text)
