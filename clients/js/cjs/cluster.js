@@ -79,7 +79,6 @@ class Cluster {
     };
     const { document = {}, warning } = await this.run(call, codec, signal);
     this.warn(warning);
-    this.warn(document.warning);
     return document;
   }
   async runAll(calls, codec, signal) {

@@ -36,6 +36,7 @@ class PartialResultError extends CartwheelError {
     super(message, details);
     this.gaps = details.gaps;
     this.page = details.page;
+    this.count = details.count;
   }
 }
 class UnavailableError extends CartwheelError {

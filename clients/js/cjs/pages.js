@@ -3,11 +3,12 @@
 const { checkInteger, checkName, checkNumber, checkOptions } = require("./arguments.js");
 const { Call } = require("./call.js");
 const { escapeName, unescapeName } = require("./encoding.js");
-const { PartialResultError, RequestError } = require("./errors.js");
+const { PartialResultError, RequestError, UnavailableError } = require("./errors.js");
+const { gapsOf, refusesPartial } = require("./previous.js");
 const { typePath } = require("./remote.js");
 const { listedEntry } = require("./values.js");
 const PAGE_SIZE = 1000;
-const LIST_OPTIONS = ["prefix", "start", "limit", "signal"];
+const LIST_OPTIONS = ["prefix", "start", "limit", "partial", "signal"];
 function bucketListing(cluster, options) {
   checkOptions(options, ["type", ...LIST_OPTIONS]);
   const { type = "default", prefix, start } = options;
@@ -31,7 +32,7 @@ function indexListing({ cluster, name, path }, index, match, options) {
   const source = {
     action: `query the index ${index} of ${name}`,
     path: `${path}/index/${escapeName(index)}/${segments.join("/")}`,
-    params: { partial: options.partial || undefined },
+    params: {},
     field: "keys",
     sizeParam: "max_results",
   };
@@ -39,10 +40,33 @@ function indexListing({ cluster, name, path }, index, match, options) {
   return new Pager(cluster, source, { ...options, allowEmpty: options.allowEmpty && !isAlwaysDeclared });
 }
 async function countKeys({ cluster, name, path }, options) {
-  checkOptions(options, ["prefix", "signal"]);
-  const request = { method: "GET", path: `/v1${path}/keys`, params: { keys: "count", prefix: options.prefix } };
-  const { count } = await cluster.runJson(new Call(`count the keys of ${name}`), request, "count", options.signal);
-  return Number(count);
+  checkOptions(options, ["prefix", "partial", "signal"]);
+  const call = new Call(`count the keys of ${name}`);
+  const document = await readRange(cluster, call, `${path}/keys`, { keys: "count", prefix: options.prefix }, "count", options);
+  const count = Number(document.count);
+  throwIfPartial(call.action, document.gaps, { count });
+  return count;
+}
+async function readRange(cluster, call, path, params, field, { partial = false, signal }) {
+  const send = (/** @type {boolean} */ isPartial) =>
+    cluster.runJson(call, { method: "GET", path: `/v1${path}`, params: { ...params, partial: isPartial || undefined } }, field, signal);
+  try {
+    const document = await send(partial).catch((error) => {
+      if (!refusesPartial(error)) throw error;
+      call.restart();
+      return send(false);
+    });
+    return { ...document, gaps: gapsOf(call, document, partial) };
+  } catch (error) {
+    if (error instanceof UnavailableError && error.code === "may_miss_writes") error.message += " (In JavaScript, pass partial: true.)";
+    throw error;
+  }
+}
+function throwIfPartial(action, gaps, result) {
+  if (gaps.length === 0) return;
+  gaps.sort((a, b) => a.partition - b.partition);
+  const extent = gaps[0].partition < 0 ? "completely" : `in ${gaps.length} of its partitions`;
+  throw new PartialResultError(`Could not ${action} ${extent}, so results may be missing or outdated: ${gaps[0].reason}`, { gaps, ...result });
 }
 class Pager {
   #cluster;
@@ -79,7 +103,7 @@ class Pager {
     const { limit } = this.#options;
     checkNumber("limit", limit, 1);
     const { gaps = [], ...page } = await readPage(limit === Infinity ? PAGE_SIZE : limit, after);
-    this.#throwIfPartial(gaps, page);
+    throwIfPartial(this.#source.action, gaps, { page });
     return page;
   }
   async *#readAllPages(readPage) {
@@ -96,14 +120,14 @@ class Pager {
       after = page.continuation;
       if (!after) break;
     }
-    this.#throwIfPartial([...gaps.values()]);
+    throwIfPartial(this.#source.action, [...gaps.values()]);
   }
   async #request(field, extraParams, size, continuation) {
     const { action, path, params, sizeParam } = this.#source;
-    const request = { method: "GET", path: `/v1${path}`, params: { ...params, ...extraParams, encoding: "url", [sizeParam]: size, continuation } };
+    const allParams = { ...params, ...extraParams, encoding: "url", [sizeParam]: size, continuation };
     const call = new Call(action);
     try {
-      return await this.#cluster.runJson(call, request, field, this.#options.signal);
+      return await readRange(this.#cluster, call, path, allParams, field, this.#options);
     } catch (error) {
       if (!(error instanceof RequestError && error.code === "unknown_index")) throw error;
       if (this.#options.allowEmpty || continuation) {
@@ -113,12 +137,6 @@ class Pager {
       error.message += " If this is an index of headers that may be empty, pass allowEmpty: true.";
       throw error;
     }
-  }
-  #throwIfPartial(gaps, page) {
-    if (gaps.length === 0) return;
-    gaps.sort((a, b) => a.partition - b.partition);
-    const failure = `Could not ${this.#source.action} in ${gaps.length} of its partitions`;
-    throw new PartialResultError(`${failure}, so results may be missing or outdated: ${gaps[0].reason}`, { gaps, page });
   }
 }
 module.exports = { bucketListing, keyListing, indexListing, countKeys };

@@ -126,6 +126,8 @@ export interface PutOptions extends DeleteOptions, Expiry {
 
 export interface CountOptions extends Abortable {
   prefix?: string | undefined;
+  /** If the result could miss writes, the call still reads what it can, and then throws a `PartialResultError`. */
+  partial?: boolean | undefined;
 }
 
 export interface ListOptions extends CountOptions {
@@ -365,14 +367,17 @@ export class BatchError extends CartwheelError {
   /** The result or the error of each operation. */
   readonly results: (Entry<unknown> | CartwheelError | undefined)[];
 }
-/** A query with `partial` has yielded its results, which may be incomplete or outdated. */
+/** A list, count or query with `partial` has yielded its results, which may be incomplete or outdated. */
 export class PartialResultError extends CartwheelError {
   readonly gaps: Gap[];
   /** The results, if the error comes from `page`. */
   readonly page: Page<unknown> | undefined;
+  /** The number of keys that could be read, if the error comes from `count`. */
+  readonly count: number | undefined;
 }
 
 export interface Gap {
+  /** It is -1 if a node of 0.14.0 does not say which partitions are affected. */
   partition: number;
   reason: string;
 }

@@ -67,12 +67,13 @@ export class PartialResultError extends CartwheelError {
 
   /**
    * @param {string} message
-   * @param {Details & {gaps: api.Gap[], page?: api.Page<unknown>}} details
+   * @param {Details & {gaps: api.Gap[], page?: api.Page<unknown>, count?: number}} details
    */
   constructor(message, details) {
     super(message, details);
     this.gaps = details.gaps;
     this.page = details.page;
+    this.count = details.count;
   }
 }
 

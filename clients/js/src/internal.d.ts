@@ -135,7 +135,7 @@ export interface Document {
   objects?: Result[];
   continuation?: string;
   gaps?: Gap[];
-  /** A warning that was too late for the header. */
+  /** A warning of the PreviousRelease that was too late for the header. */
   warning?: string;
 }
 

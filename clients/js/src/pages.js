@@ -3,7 +3,8 @@
 import { checkInteger, checkName, checkNumber, checkOptions } from "./arguments.js";
 import { Call } from "./call.js";
 import { escapeName, unescapeName } from "./encoding.js";
-import { PartialResultError, RequestError } from "./errors.js";
+import { PartialResultError, RequestError, UnavailableError } from "./errors.js";
+import { gapsOf, refusesPartial } from "./previous.js";
 import { typePath } from "./remote.js";
 import { listedEntry } from "./values.js";
 
@@ -25,7 +26,7 @@ import { listedEntry } from "./values.js";
  */
 
 const PAGE_SIZE = 1000;
-const LIST_OPTIONS = ["prefix", "start", "limit", "signal"];
+const LIST_OPTIONS = ["prefix", "start", "limit", "partial", "signal"];
 
 /**
  * @param {Cluster} cluster
@@ -68,7 +69,7 @@ export function indexListing({ cluster, name, path }, index, match, options) {
   const source = {
     action: `query the index ${index} of ${name}`,
     path: `${path}/index/${escapeName(index)}/${segments.join("/")}`,
-    params: { partial: options.partial || undefined },
+    params: {},
     field: "keys",
     sizeParam: "max_results",
   };
@@ -81,10 +82,53 @@ export function indexListing({ cluster, name, path }, index, match, options) {
  * @param {api.CountOptions} options
  */
 export async function countKeys({ cluster, name, path }, options) {
-  checkOptions(options, ["prefix", "signal"]);
-  const request = { method: "GET", path: `/v1${path}/keys`, params: { keys: "count", prefix: options.prefix } };
-  const { count } = await cluster.runJson(new Call(`count the keys of ${name}`), request, "count", options.signal);
-  return Number(count);
+  checkOptions(options, ["prefix", "partial", "signal"]);
+  const call = new Call(`count the keys of ${name}`);
+  const document = await readRange(cluster, call, `${path}/keys`, { keys: "count", prefix: options.prefix }, "count", options);
+
+  const count = Number(document.count);
+  throwIfPartial(call.action, document.gaps, { count });
+  return count;
+}
+
+/**
+ * Sends one request of a list, a count or a query.
+ * @param {Cluster} cluster
+ * @param {Call} call
+ * @param {string} path
+ * @param {Params} params
+ * @param {keyof Document} field
+ * @param {api.CountOptions} options
+ * @returns {Promise<Document & {gaps: api.Gap[]}>}
+ */
+async function readRange(cluster, call, path, params, field, { partial = false, signal }) {
+  const send = (/** @type {boolean} */ isPartial) =>
+    cluster.runJson(call, { method: "GET", path: `/v1${path}`, params: { ...params, partial: isPartial || undefined } }, field, signal);
+
+  try {
+    const document = await send(partial).catch((error) => {
+      if (!refusesPartial(error)) throw error;
+      call.restart();
+      return send(false);
+    });
+    return { ...document, gaps: gapsOf(call, document, partial) };
+  } catch (error) {
+    if (error instanceof UnavailableError && error.code === "may_miss_writes") error.message += " (In JavaScript, pass partial: true.)";
+    throw error;
+  }
+}
+
+/**
+ * @param {string} action
+ * @param {api.Gap[]} gaps
+ * @param {{page?: api.Page<unknown>, count?: number}} [result]
+ */
+function throwIfPartial(action, gaps, result) {
+  if (gaps.length === 0) return;
+
+  gaps.sort((a, b) => a.partition - b.partition);
+  const extent = gaps[0].partition < 0 ? "completely" : `in ${gaps.length} of its partitions`;
+  throw new PartialResultError(`Could not ${action} ${extent}, so results may be missing or outdated: ${gaps[0].reason}`, { gaps, ...result });
 }
 
 /** Reads the names or the entries of one list or query. */
@@ -148,7 +192,7 @@ class Pager {
     const { limit } = this.#options;
     checkNumber("limit", limit, 1);
     const { gaps = [], ...page } = await readPage(limit === Infinity ? PAGE_SIZE : limit, after);
-    this.#throwIfPartial(gaps, page);
+    throwIfPartial(this.#source.action, gaps, { page });
     return page;
   }
 
@@ -174,7 +218,7 @@ class Pager {
       after = page.continuation;
       if (!after) break;
     }
-    this.#throwIfPartial([...gaps.values()]);
+    throwIfPartial(this.#source.action, [...gaps.values()]);
   }
 
   /**
@@ -186,10 +230,10 @@ class Pager {
    */
   async #request(field, extraParams, size, continuation) {
     const { action, path, params, sizeParam } = this.#source;
-    const request = { method: "GET", path: `/v1${path}`, params: { ...params, ...extraParams, encoding: "url", [sizeParam]: size, continuation } };
+    const allParams = { ...params, ...extraParams, encoding: "url", [sizeParam]: size, continuation };
     const call = new Call(action);
     try {
-      return await this.#cluster.runJson(call, request, field, this.#options.signal);
+      return await readRange(this.#cluster, call, path, allParams, field, this.#options);
     } catch (error) {
       if (!(error instanceof RequestError && error.code === "unknown_index")) throw error;
 
@@ -201,17 +245,5 @@ class Pager {
       error.message += " If this is an index of headers that may be empty, pass allowEmpty: true.";
       throw error;
     }
-  }
-
-  /**
-   * @param {api.Gap[]} gaps
-   * @param {api.Page<unknown>} [page]
-   */
-  #throwIfPartial(gaps, page) {
-    if (gaps.length === 0) return;
-
-    gaps.sort((a, b) => a.partition - b.partition);
-    const failure = `Could not ${this.#source.action} in ${gaps.length} of its partitions`;
-    throw new PartialResultError(`${failure}, so results may be missing or outdated: ${gaps[0].reason}`, { gaps, page });
   }
 }

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { BatchError, createClient } from "cartwheel-client";
-import { collect } from "./helpers.js";
 
 const ERROR_KINDS = {
   UnavailableError: "unavailable",
   TimeoutError: "unavailable",
   UnknownOutcomeError: "unknown",
   ConditionError: "condition",
+  PartialResultError: "partial",
   SiblingsError: "siblings",
   RequestError: "rejected",
   FeedGoneError: "gone",
@@ -102,15 +102,17 @@ async function execute(request) {
 
     case "keys":
     case "entries":
-      return readList(bucket[op](pick(request, "prefix", "start", "limit", "signal")), request);
+      return readList(bucket[op](pick(request, "prefix", "start", "limit", "partial", "signal")), request);
+    case "buckets":
+      return readList(db.buckets(pick(request, "prefix", "limit", "partial", "signal")), request);
     case "query":
     case "query_keys": {
       const match = request.end ? { from: value, to: request.end } : value;
       const method = op === "query" ? "query" : "queryKeys";
-      return readList(bucket[method](request.index, match, pick(request, "limit", "allowEmpty", "signal")), request);
+      return readList(bucket[method](request.index, match, pick(request, "limit", "partial", "allowEmpty", "signal")), request);
     }
     case "count":
-      return { count: await bucket.count(pick(request, "prefix", "signal")) };
+      return { count: await bucket.count(pick(request, "prefix", "partial", "signal")) };
     case "declare_index":
       await bucket.declareIndex(request.index, request.pointers.length === 1 ? request.pointers[0] : request.pointers, signal);
       return {};
@@ -172,11 +174,21 @@ async function runBatch(batch, request) {
 }
 
 async function readList(results, request) {
-  const { items, continuation } = request.page ? await results.page(request.continuation) : { items: await collect(results) };
-  if (request.op === "keys" || request.op === "query_keys") {
-    return { keys: items, continuation };
+  let page = { items: [] };
+  let failure;
+  try {
+    if (request.page) page = await results.page(request.continuation);
+    else for await (const item of results) page.items.push(item);
+  } catch (error) {
+    page = error.page ?? page;
+    failure = describeError(error);
   }
-  return { keys: items.map((entry) => entry.key), results: items.map(describeEntry), continuation };
+
+  const { items, continuation } = page;
+  if (!["entries", "query"].includes(request.op)) {
+    return { keys: items, continuation, ...failure };
+  }
+  return { keys: items.map((entry) => entry.key), results: items.map(describeEntry), continuation, ...failure };
 }
 
 function show(value) {
@@ -189,8 +201,9 @@ function describeEntry({ key, values, context, version, meta, expires, refreshAt
 
 function describeError(error) {
   assert.equal(error.status ?? error.statusCode, undefined, "Express would send this status to the visitor.");
-  const { name, message, httpStatus, requestId, context } = error;
-  return { error: ERROR_KINDS[name] ?? "other", message, status: httpStatus, request_id: requestId, context };
+  const { name, message, httpStatus, requestId, context, count } = error;
+  const gaps = error.gaps?.map(({ partition }) => partition);
+  return { error: ERROR_KINDS[name] ?? "other", message, status: httpStatus, request_id: requestId, context, count, gaps };
 }
 
 function describeResult(result) {

@@ -312,15 +312,20 @@ test("a burst of calls waits, but neither an abort nor a lock waits behind it", 
   assert.deepEqual(sent("method").slice(128), ["POST", "GET"]);
 });
 
-test("a list reports the warnings in its header and body", async (t) => {
+test("a list reports the warnings of all pages", async (t) => {
   const { bucket, warnings } = await setUp(t, [
     respond(200, '{"keys":["a"],"continuation":"c"}', { "X-Cartwheel-Warning": "early" }),
-    respond(200, '{"keys":["b"],"warning":"late"}'),
+    respond(200, '{"keys":["b"]}', { "X-Cartwheel-Warning": "late" }),
   ]);
   const keys = [];
   for await (const key of bucket.keys()) keys.push(key);
   assert.deepEqual(keys, ["a", "b"]);
   assert.deepEqual(warnings, ["early", "late"]);
+});
+
+test("a list fails at a late warning of the PreviousRelease", async (t) => {
+  const { bucket } = await setUp(t, [respond(200, '{"keys":["a"],"warning":"This request can miss writes and deletes."}')]);
+  await assert.rejects(bucket.keys().next(), { name: "UnavailableError", code: "may_miss_writes" });
 });
 
 test("unknown quorum words and warnings pass through", async (t) => {

@@ -21,6 +21,7 @@ ERROR_KINDS = {
     cartwheel.UnavailableError: "unavailable",
     cartwheel.UnknownOutcomeError: "unknown",
     cartwheel.ConditionError: "condition",
+    cartwheel.PartialResultError: "partial",
     cartwheel.SiblingsError: "siblings",
     cartwheel.RequestError: "rejected",
     cartwheel.FeedGoneError: "gone",
@@ -81,6 +82,8 @@ def describe_entry(entry: cartwheel.Entry[Any]) -> Fields:
 def describe_error(error: Exception) -> Fields:
     return {
         "error": next((kind for base, kind in ERROR_KINDS.items() if isinstance(error, base)), "other"),
+        "gaps": sorted(getattr(error, "gaps", [])),
+        "count": getattr(error, "count", None),
         "message": str(error),
         "status": getattr(error, "status", 0),
         "request_id": getattr(error, "request_id", ""),
@@ -166,13 +169,15 @@ class Driver:
                 await finish(open_typed(self.db.map).update({"name_register": value}, **apply))
 
             case "keys" | "entries":
-                options = pick(request, "prefix", "start", "limit", "deadline")
+                options = pick(request, "prefix", "start", "limit", "partial", "deadline")
                 return await self.read_list(getattr(bucket, request["op"])(**options), request)
+            case "buckets":
+                return await self.read_list(self.db.buckets(**pick(request, "prefix", "limit", "partial")), request)
             case "query" | "query_keys":
-                options = pick(request, "end", "limit", "allow_empty", "deadline")
+                options = pick(request, "end", "limit", "partial", "allow_empty", "deadline")
                 return await self.read_list(getattr(bucket, request["op"])(request["index"], value, **options), request)
             case "count":
-                return {"count": await finish(bucket.count(**pick(request, "prefix", "deadline")))}
+                return {"count": await finish(bucket.count(**pick(request, "prefix", "partial", "deadline")))}
             case "declare_index":
                 await finish(bucket.declare_index(request["index"], *request["pointers"], **deadline))
             case "drop_index":
@@ -225,19 +230,25 @@ class Driver:
         return {"results": [describe_result(result) for result in results]}
 
     async def read_list(self, results: Any, request: Fields) -> Fields:
-        continuation = None
-        if request.get("page"):
-            page = await finish(results.page(request.get("continuation")))
-            items, continuation = page.items, page.continuation
-        elif isinstance(results, AsyncIterable):
-            items = [item async for item in results]
-        else:
-            items = list(results)
+        reply: Fields = {}
+        items: list[Any] = []
+        try:
+            if request.get("page"):
+                page = await finish(results.page(request.get("continuation")))
+                items = page.items
+                reply = {"continuation": page.continuation, "gaps": sorted(page.gaps)}
+                reply["error"] = "partial" if page.gaps else ""
+            elif isinstance(results, AsyncIterable):
+                async for item in results:
+                    items.append(item)
+            else:
+                items.extend(results)
+        except cartwheel.PartialResultError as error:
+            reply = describe_error(error)
 
-        if request["op"] in ("keys", "query_keys"):
-            return {"keys": items, "continuation": continuation}
-        entries = [describe_entry(entry) for entry in items]
-        return {"keys": [entry.key for entry in items], "results": entries, "continuation": continuation}
+        if request["op"] not in ("entries", "query"):
+            return {**reply, "keys": items}
+        return {**reply, "keys": [entry.key for entry in items], "results": [describe_entry(entry) for entry in items]}
 
 
 async def main(arguments: list[str]) -> None:

@@ -320,14 +320,20 @@ class RetryTest(ScriptedTest):
 
                 self.assertEqual([json.loads(line)["key"] for line in self.received[-1].body.splitlines()], ["c", "d"])
 
-    def test_a_list_reports_the_warnings_in_its_header_and_body(self) -> None:
+    def test_a_list_reports_the_warnings_of_all_pages(self) -> None:
         self.script = [
             Scripted(200, [{"keys": ["a"], "continuation": "c"}], {"X-Cartwheel-Warning": "early"}),
-            Scripted(200, [{"keys": ["b"], "warning": "late"}]),
+            Scripted(200, [{"keys": ["b"]}], {"X-Cartwheel-Warning": "late"}),
         ]
         with self.assertLogs("cartwheel") as logs:
             self.assertEqual(list(self.bucket.keys()), ["a", "b"])
         self.assertEqual([record.getMessage() for record in logs.records], ["early", "late"])
+
+    def test_a_list_fails_at_a_late_warning_of_the_previous_release(self) -> None:
+        self.script = [Scripted(200, [{"keys": ["a"], "warning": "This request can miss writes and deletes."}])]
+        with self.assertRaises(cartwheel.UnavailableError) as raised:
+            list(self.bucket.keys())
+        self.assertEqual(raised.exception.code, "may_miss_writes")
 
     def test_a_partial_query_ends_with_the_gaps_of_all_pages(self) -> None:
         hit = {"key": "k", "status": 200}

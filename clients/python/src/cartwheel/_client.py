@@ -60,10 +60,11 @@ class Store:
         type: str = "default",
         start: str = "",
         limit: int | None = None,
+        partial: bool = False,
         deadline: Duration | None = None,
     ) -> Listing[str]:
-        """Iterate over the names of the buckets that have a key."""
-        request = list_request(type_path(type), "buckets", prefix, start)
+        """Iterate over the names of the buckets that have a key. `partial` works as in `Bucket.keys`."""
+        request = list_request(type_path(type), "buckets", prefix, start, partial)
         return Listing(self._transport, request, "buckets", unescape, limit, deadline)
 
     def counter(

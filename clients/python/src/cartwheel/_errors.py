@@ -76,11 +76,15 @@ class BatchError(CartwheelError):
 
 
 class PartialResultError(CartwheelError):
-    """The results of a query with `partial=True` were incomplete. `gaps` has the reason for each affected partition."""
+    """The results of a list, a count or a query with `partial=True` were incomplete.
 
-    def __init__(self, message: str, gaps: Mapping[int, str] | None = None) -> None:
+    `gaps` has the reason for each affected partition. If a count was incomplete, `count` is its result.
+    """
+
+    def __init__(self, message: str, gaps: Mapping[int, str] | None = None, count: int | None = None) -> None:
         super().__init__(message)
         self.gaps = dict(gaps or {})
+        self.count = count
 
 
 class FeedGoneError(CartwheelError):

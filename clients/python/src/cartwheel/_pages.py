@@ -5,7 +5,8 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic
 
-from ._errors import PartialResultError, RequestError
+from ._errors import PartialResultError, RequestError, UnavailableError
+from ._previous import send_to_any_release
 from ._protocol import Document, Duration, Request, escape
 from ._runtime import T
 from ._transport import Transport
@@ -22,7 +23,7 @@ class Page(Generic[T]):
     Attributes:
         items: The results. A page can be short or empty although more pages follow.
         continuation: Pass this text to `page` to get the next page. It is safe in a URL, and None after the last page.
-        gaps: In a query with `partial=True`, the reason for each partition whose results may be missing.
+        gaps: With `partial=True`, the reason for each partition whose results may be missing.
     """
 
     items: list[T]
@@ -30,10 +31,12 @@ class Page(Generic[T]):
     gaps: dict[int, str] = field(default_factory=dict)
 
 
-def list_request(path: str, noun: str, prefix: str, start: str) -> Request:
+def list_request(path: str, noun: str, prefix: str, start: str, partial: bool) -> Request:
     request = Request("GET", f"{path}/{noun}", {noun: True, "prefix": prefix})
     if start:
         request.query["start"] = start
+    if partial:
+        request.query["partial"] = True
     return request
 
 
@@ -44,6 +47,35 @@ def query_request(path: str, index: str, term: str | float, end: str | float | N
     if partial:
         request.query["partial"] = True
     return request
+
+
+async def count_keys(transport: Transport, path: str, prefix: str, partial: bool) -> int:
+    request = list_request(path, "keys", prefix, "", partial)
+    request.query["keys"] = "count"
+    document = await _read_range(transport, request)
+
+    count = int(document["count"])
+    if gaps := _gaps_of(document):
+        raise _partial_error(gaps, count)
+    return count
+
+
+async def _read_range(transport: Transport, request: Request) -> Document:
+    try:
+        return await send_to_any_release(transport, request)
+    except UnavailableError as error:
+        if error.code != "may_miss_writes":
+            raise
+        raise UnavailableError(f"{error} (in Python, pass partial=True)", error.status, error.code) from None
+
+
+def _gaps_of(document: Document) -> dict[int, str]:
+    return {gap["partition"]: gap["reason"] for gap in document.get("gaps", [])}
+
+
+def _partial_error(gaps: dict[int, str], count: int | None = None) -> PartialResultError:
+    extent = "" if min(gaps) < 0 else f" in {len(gaps)} partitions"
+    return PartialResultError(f"results may be missing{extent}: {gaps[min(gaps)]}", gaps, count)
 
 
 class Listing(AsyncIterator[T]):
@@ -113,9 +145,8 @@ class Listing(AsyncIterator[T]):
         finally:
             self._is_reading = False
 
-        gaps = self._gaps
-        if gaps and not self._elements:
-            raise PartialResultError(f"results may be missing in {len(gaps)} partitions: {gaps[min(gaps)]}", gaps)
+        if self._gaps and not self._elements:
+            raise _partial_error(self._gaps)
         return bool(self._elements)
 
     async def _advance(self) -> None:
@@ -140,15 +171,11 @@ class Listing(AsyncIterator[T]):
             query["continuation"] = continuation
 
         document = await self._send(transport, replace(self._request, query=query))
-        if late_warning := document.get("warning"):
-            transport.on_warning(late_warning)
-
-        gaps = {gap["partition"]: gap["reason"] for gap in document.get("gaps", [])}
-        return Page(document[self._member], document.get("continuation") or None, gaps)
+        return Page(document[self._member], document.get("continuation") or None, _gaps_of(document))
 
     async def _send(self, transport: Transport, request: Request) -> Document:
         try:
-            return (await transport.send(request)).document
+            return await _read_range(transport, request)
         except RequestError as error:
             if error.code != "unknown_index":
                 raise

@@ -99,6 +99,7 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
         session_token=headers.get("x-cartwheel-session", ""),
         retry_after=int(retry_after) if retry_after.isdecimal() else 0,
         code=code,
+        warning=headers.get("x-cartwheel-warning", ""),
     )
 
 

@@ -64,6 +64,7 @@ type request struct {
 	Index        string `json:"index,omitempty"`
 	End          string `json:"end,omitempty"`
 	AllowEmpty   bool   `json:"allow_empty,omitempty"`
+	Partial      bool   `json:"partial,omitempty"`
 	Since        string `json:"since,omitempty"`
 
 	Pointers   []string       `json:"pointers,omitempty"`
@@ -96,6 +97,7 @@ type reply struct {
 
 	Keys         []string       `json:"keys"` // Results has their entries, if the request has asked for values
 	Continuation *string        `json:"continuation"`
+	Gaps         []int          `json:"gaps"` // the partitions; a page with gaps has the error "partial" in every language
 	Cursor       string         `json:"cursor"`
 	CaughtUp     bool           `json:"caught_up"`
 	Properties   map[string]any `json:"properties"`

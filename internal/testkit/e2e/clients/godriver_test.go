@@ -35,7 +35,13 @@ func (g *goDriver) send(req request) reply {
 
 	g.changes = 0
 	r, err := g.execute(ctx, req)
-	if err != nil {
+	if partial, ok := errors.AsType[*client.PartialError](err); ok {
+		r.Error = "partial"
+		r.Message = err.Error()
+		for _, gap := range partial.Gaps {
+			r.Gaps = append(r.Gaps, gap.Partition)
+		}
+	} else if err != nil {
 		r = errorReply(req, err)
 	}
 	r.Changes = g.changes
@@ -99,10 +105,10 @@ func (g *goDriver) execute(ctx context.Context, req request) (r reply, err error
 	case "set_register":
 		_, err = g.client.Apply(ctx, key, client.RawOp(fmt.Sprintf(`{"update":{"name_register":%q}}`, req.Value)), apply)
 
-	case "keys", "entries", "query", "query_keys":
+	case "buckets", "keys", "entries", "query", "query_keys":
 		return g.list(ctx, bucket, req)
 	case "count":
-		count, err := g.client.Count(ctx, bucket, client.ListOptions{Prefix: req.Prefix})
+		count, err := g.client.Count(ctx, bucket, client.ListOptions{Prefix: req.Prefix, Partial: req.Partial})
 		return reply{Count: &count}, err
 	case "declare_index":
 		if err = g.client.DeclareIndex(ctx, client.BucketScope(bucket), req.Index, req.Pointers...); err == nil {
@@ -227,9 +233,16 @@ func (g *goDriver) list(ctx context.Context, bucket client.Bucket, req request) 
 		Limit: req.Limit, Continuation: req.Continuation, AllowEmpty: req.AllowEmpty,
 	}
 
+	list.Partial = req.Partial
+	query.Partial = req.Partial
+
 	var names client.Page
 	var hits client.HitPage
 	switch {
+	case req.Op == "buckets" && req.Page:
+		names, err = g.client.BucketsPage(ctx, bucket.Type, list)
+	case req.Op == "buckets":
+		names.Names, err = collect(g.client.Buckets(ctx, bucket.Type, list))
 	case req.Op == "keys" && req.Page:
 		names, err = g.client.KeysPage(ctx, bucket, list)
 	case req.Op == "keys":
@@ -242,6 +255,10 @@ func (g *goDriver) list(ctx context.Context, bucket client.Bucket, req request) 
 		hits, err = g.client.QueryPage(ctx, bucket, query)
 	default:
 		hits.Hits, err = collect(g.client.Query(ctx, bucket, query))
+	}
+
+	if gaps := append(names.Gaps, hits.Gaps...); len(gaps) > 0 {
+		err = &client.PartialError{Gaps: gaps}
 	}
 
 	r.Keys = names.Names

@@ -143,7 +143,7 @@ func (p *proxy) inject(faults ...fault) {
 }
 
 func (p *proxy) nextFault(r *http.Request) fault {
-	if !strings.Contains(r.URL.Path, "/buckets/") { // A client may probe its endpoints at any time.
+	if !strings.Contains(r.URL.Path, "/buckets") { // A client may probe its endpoints at any time.
 		return noFault
 	}
 	p.mu.Lock()

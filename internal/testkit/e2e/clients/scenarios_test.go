@@ -40,6 +40,7 @@ var scenarios = []struct {
 
 	{"lists", 1, lists},
 	{"pages", 1, pages},
+	{"lists of the previous release", 1, listsOfPreviousRelease},
 	{"indexes", 1, indexes},
 	{"properties", 1, properties},
 	{"feed with resolve", 1, feedWithResolve},
@@ -93,12 +94,16 @@ func TestScenariosOnThreeNodes(t *testing.T) {
 		})
 		c.forEachLanguage(t, func(s *scenario) { joiningNode(s, url) })
 	})
-	// The partition comes last, because a suspicion from that time can still mark a member as down after it has healed.
+	// The partitions come last, because a suspicion from that time can still mark a member as down after it has healed.
 	t.Run("partition", func(t *testing.T) {
 		must(t, c.Chaos("cut", "n1", "n2"))
 		must(t, c.Chaos("cut", "n1", "n3"))
 		(&e2e.Node{Name: "n1", HTTP: c.HTTPAddr(0), Lab: lab}).AwaitAlive(t, 1)
 		c.forEachLanguage(t, partition)
+		t.Run("lists", func(t *testing.T) {
+			(&e2e.Node{Name: "n2", HTTP: c.HTTPAddr(1), Lab: lab}).AwaitAlive(t, 2)
+			c.forEachLanguage(t, listsThatMayMissWrites)
+		})
 		must(t, c.Chaos("heal"))
 		c.AwaitHealthy(t)
 	})
