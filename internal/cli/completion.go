@@ -90,7 +90,7 @@ func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, kind string
 	if f := cmd.Flags().Lookup("type"); f != nil {
 		typ = f.Value.String()
 	}
-	opts := client.ListOptions{Prefix: prefix, Limit: maxCompletions, Timeout: completionTimeout}
+	opts := client.ListOptions{Prefix: prefix, Limit: maxCompletions, Timeout: completionTimeout, Partial: true}
 	suffix := ""
 	if kind == "NAME=VALUE" {
 		suffix = "="

@@ -3,6 +3,7 @@ package bulkcmd
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,8 +60,6 @@ See docs/develop/import-export.md.`,
 				e.Resume = &position
 			}
 
-			e.MayMissWrites = func() bool { return remote.CheckComplete() != nil }
-			remote.OnLocalScan = e.NoteZone
 			err := remote.WithClient(func(c *client.Client) error {
 				e.Client = c
 				return runExport(cmd, &e)
@@ -85,6 +84,11 @@ See docs/develop/import-export.md.`,
 // runExport writes the export to standard output, and prints the progress and a summary to standard
 // error. After a failure, the summary says how to resume, if the last key is printable.
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
+	// An export keeps so little memory that garbage collections would take a fifth of its CPU time.
+	// These bytes are never touched, and only make the collections rarer.
+	ballast := make([]byte, 16<<20)
+	defer runtime.KeepAlive(ballast)
+
 	stderr := cmd.ErrOrStderr()
 	out := recordfile.NewBuffer(output.ForStoredText(cmd.OutOrStdout()))
 	e.Out = recordfile.NewWriter(out)
@@ -114,6 +118,7 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 			"store different siblings of that size, so merge them and export again, or take a backup", output.Plural(n, "key"), e.FirstOversized)
 	}
 	if errors.Is(err, bulk.ErrExportHasGaps) {
+		exit.Report(stderr, e.Gaps())
 		exit.Report(stderr, err)
 		return exit.Code(exit.Partial)
 	}

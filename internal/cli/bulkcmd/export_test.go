@@ -12,7 +12,6 @@ import (
 
 	"cartwheel/internal/cli"
 	"cartwheel/internal/cli/exit"
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/clitest"
 )
 
@@ -45,14 +44,14 @@ func TestFailedExportReportsWhereToResume(t *testing.T) {
 	var isRepaired atomic.Bool
 	clitest.ServeBucket(t, manyKeys(1000), "siblings", func(key string) string {
 		if key == "k0500" && !isRepaired.Load() {
-			return `{"key":"k0500","status":503,"error":"R-value unsatisfied: 1/2"}`
+			return `{"error":"R-value unsatisfied: 1/2"}`
 		}
 		return ""
 	})
 	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
 	records, errorLine, _ := strings.Cut(got.Stdout, `{"error":"the export is incomplete: `)
 	advice := regexp.MustCompile(`exported 500 keys; the export is incomplete. To resume, delete its last line, and use ` +
-		`--after k0499 --resume (\S+)\ncartwheel: quorum not reached: R-value unsatisfied: 1/2`).FindStringSubmatch(got.Stderr)
+		`--after k0499 --resume (\S+)\ncartwheel: the list is incomplete after 500 names: R-value unsatisfied: 1/2`).FindStringSubmatch(got.Stderr)
 	hasAllRecords := strings.Count(records, "\n") == 500 && strings.HasSuffix(records, `"value":"k0499"}`+"\n")
 	if got.Code != exit.Quorum || !hasAllRecords || strings.Count(errorLine, "\n") != 1 || advice == nil {
 		t.Fatalf("%d lines, %+v", strings.Count(got.Stdout, "\n"), clitest.Result{Code: got.Code, Stdout: errorLine, Stderr: got.Stderr})
@@ -77,34 +76,90 @@ func TestFailedExportReportsWhereToResume(t *testing.T) {
 	}
 }
 
-func TestExportWithGapsFinishes(t *testing.T) {
-	for name, c := range map[string]struct{ warning, metadata, want string }{
-		"a skipped key": {"", "\xff", `key \"a\": the metadata`},
-		"missed writes": {coverage.MissedWritesWarning, "m", "unreachable members"},
-	} {
-		node := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("X-Cartwheel-Receipt", "n=3")
-			switch path.Base(r.URL.Path) {
-			case "keys":
-				w.Header().Set("X-Cartwheel-Warning", c.warning)
-				fmt.Fprint(w, `{"keys":["a","b"]}{"keys":[]}`)
-			case "batch": // The garbled metadata makes the export read the key alone.
-				fmt.Fprintln(w, `{"key":"a","status":200,"context":"c","value":"v","meta":{"m":"\ufffd"}}`)
-				fmt.Fprintln(w, `{"key":"b","status":200,"context":"c","value":"v"}`)
-			case "a":
-				w.Header().Set("X-Riak-Vclock", "c")
-				w.Header().Set("X-Riak-Meta-M", c.metadata)
-			default:
-				fmt.Fprint(w, `{"cluster":"stub","props":{}}`)
-			}
-		}))
+// serveExport starts a stub node that passes all requests except those for metadata to handle.
+func serveExport(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, name string)) string {
+	return clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Cartwheel-Receipt", "n=3")
+		if name := path.Base(r.URL.Path); name == "cluster" || name == "props" {
+			fmt.Fprint(w, `{"cluster":"stub","props":{}}`)
+		} else {
+			handle(w, r, name)
+		}
+	})).URL
+}
 
-		got := clitest.Run(t, "", "export", "b", "--endpoint", node.URL)
-		lines := strings.Split(strings.TrimSpace(got.Stdout), "\n")
-		marksGap := strings.Contains(lines[0], c.want) && strings.HasPrefix(lines[len(lines)-1], `{"error":`)
-		if got.Code != exit.Partial || !marksGap || !strings.Contains(got.Stdout, `{"key":"b"`) || strings.Contains(got.Stderr, "--after") {
+const (
+	garbledA = `{"objects":[{"key":"a","status":200,"context":"c","value":"v","meta":{"m":"\ufffd"}}]}`
+	plainA   = `{"objects":[{"key":"a","status":200,"context":"c","value":"v"}]}`
+	plainB   = `{"objects":[{"key":"b","status":200,"context":"c","value":"v"}]}`
+	listEnd  = `{"objects":[]}`
+)
+
+// A gap must be marked before the records that it affects, because the export may be killed at any time.
+func TestExportWithGapsFinishes(t *testing.T) {
+	const endWithGaps = `{"objects":[],` + clitest.Gaps + "}"
+
+	for name, c := range map[string]struct {
+		want   string // the first letter of each line: its key, or "!" for an error
+		reason string
+		handle func(w http.ResponseWriter, r *http.Request, name string)
+	}{
+		"a skipped key": {"!b!", `key "a": the metadata`, func(w http.ResponseWriter, _ *http.Request, name string) {
+			if name == "keys" {
+				fmt.Fprint(w, garbledA+plainB+listEnd)
+				return
+			}
+			w.Header().Set("X-Riak-Vclock", "c")
+			w.Header().Set("X-Riak-Meta-M", "\xff")
+		}},
+		"missed writes": {"!ab!", "gap in partition 3: n3 is down", func(w http.ResponseWriter, r *http.Request, _ string) {
+			if !clitest.RefuseUnlessPartial(w, r) {
+				fmt.Fprint(w, plainA+plainB+endWithGaps)
+			}
+		}},
+		"a member fails later": {"a!b!", "unreachable members", func(w http.ResponseWriter, r *http.Request, _ string) {
+			if r.FormValue("start") == "" {
+				fmt.Fprint(w, plainA+`{"error":"n3 is down","code":"may_miss_writes"}{`)
+			} else if !clitest.RefuseUnlessPartial(w, r) {
+				fmt.Fprint(w, plainB+endWithGaps)
+			}
+		}},
+		"PreviousRelease": {"!ab!", "can miss writes", func(w http.ResponseWriter, r *http.Request, name string) {
+			if name != "keys" {
+				w.Header().Set("X-Riak-Vclock", "c")
+				return
+			}
+			w.Header().Set("X-Cartwheel-Warning", previousWarnings(r)+clitest.PreviousGapWarning)
+			fmt.Fprint(w, `{"keys":["a","b"]}{"keys":[]}`)
+		}},
+	} {
+		got := clitest.Run(t, "", "export", "b", "--endpoint", serveExport(t, c.handle))
+		lines := regexp.MustCompile(`(?m)^{"key":"(.).*\n`).ReplaceAllString(got.Stdout, "$1")
+		lines = regexp.MustCompile(`{"error":.*\n`).ReplaceAllString(lines, "!")
+		if got.Code != exit.Partial || lines != c.want || !strings.Contains(got.Stderr, c.reason) || strings.Contains(got.Stderr, "--after") {
 			t.Errorf("%s: %+v", name, got)
 		}
+	}
+}
+
+// previousWarnings returns what a node of the PreviousRelease says about the parameters of a list.
+func previousWarnings(r *http.Request) string {
+	if r.URL.Query().Has("partial") {
+		return `"partial" has no effect on a list of keys. `
+	}
+	return ""
+}
+
+func TestExportContinuesAfterTheTimeoutOfAList(t *testing.T) {
+	node := serveExport(t, func(w http.ResponseWriter, r *http.Request, _ string) {
+		if r.FormValue("start") == "" {
+			fmt.Fprint(w, plainA+`{"error":"timeout"}`)
+		} else {
+			fmt.Fprint(w, plainB+listEnd)
+		}
+	})
+	if got := clitest.Run(t, "", "export", "b", "--retry-for", "0", "--endpoint", node); got.Code != 0 || strings.Count(got.Stdout, "\n") != 2 {
+		t.Errorf("%+v", got)
 	}
 }
 
@@ -112,34 +167,53 @@ func TestExportRetriesTemporaryFailures(t *testing.T) {
 	tries := 0
 	clitest.ServeBucket(t, manyKeys(10), "siblings", func(key string) string {
 		if key == "k0003" {
-			if tries++; tries < 3 {
-				return `{"key":"k0003","status":503,"error":"R-value unsatisfied: 1/2"}`
+			if tries++; tries < 20 { // The client alone gives up sooner.
+				return `{"error":"R-value unsatisfied: 1/2"}`
 			}
 		}
 		return ""
 	})
-	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 || tries != 3 {
+	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 || tries != 20 {
 		t.Errorf("%d tries, %+v", tries, got)
 	}
 }
 
 // A key that is still listed has not been deleted, even if a read does not find it yet.
 func TestExportWaitsForAListedKey(t *testing.T) {
-	requests := 0
-	clitest.ServeBucket(t, manyKeys(10), "siblings", func(key string) string {
-		if key == "k0003" {
-			if requests++; requests < 5 {
-				return `{"key":"k0003","status":404,"error":"not found"}`
+	for _, isPreviousRelease := range []bool{false, true} {
+		var reads atomic.Int64
+		var isDeleted atomic.Bool
+		node := serveExport(t, func(w http.ResponseWriter, r *http.Request, name string) {
+			if isPreviousRelease {
+				w.Header().Set("X-Cartwheel-Warning", previousWarnings(r))
 			}
+
+			switch {
+			case name == "a" && (reads.Add(1) < 5 || isDeleted.Load()):
+				http.Error(w, "not found", http.StatusNotFound)
+			case name == "a":
+				w.Header().Set("X-Riak-Vclock", "c")
+			case r.FormValue("values") == "true":
+				fmt.Fprint(w, garbledA+listEnd)
+			case r.FormValue("keys") == "stream":
+				fmt.Fprint(w, `{"keys":["a"]}{"keys":[]}`)
+			case isDeleted.Load():
+				fmt.Fprint(w, `{"keys":[]}`)
+			default:
+				fmt.Fprint(w, `{"keys":["a"]}`)
+			}
+		})
+
+		got := clitest.Run(t, "", "export", "b", "--retry-for", "0", "--endpoint", node)
+		if got.Code != exit.Quorum || !strings.Contains(got.Stderr, `the key "a" is in the bucket's key list`) {
+			t.Errorf("without retries: %+v", got)
 		}
-		return ""
-	})
-	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
-	if got.Code != exit.Quorum || !strings.Contains(got.Stderr, `the key "k0003" is in the bucket's key list`) {
-		t.Errorf("without retries: %+v", got)
-	}
-	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 {
-		t.Errorf("with retries: %+v", got)
+		if got := clitest.Run(t, "", "export", "b", "--endpoint", node); got.Code != 0 || strings.Count(got.Stdout, "\n") != 1 {
+			t.Errorf("with retries: %+v", got)
+		}
+
+		isDeleted.Store(true)
+		clitest.Run(t, "", "export", "b", "--endpoint", node).Expect(t, "a deleted key", 0, "", "exported 0 keys")
 	}
 }
 

@@ -89,7 +89,12 @@ See docs/operate/migrate-from-riak.md.`,
 			defer o.From.Close()
 			return remote.WithClient(func(c *client.Client) error {
 				o.Client = c
-				return cmp.Or(o.run(cmd, remote.Endpoints), remote.CheckComplete())
+				err := o.run(cmd, remote.Endpoints)
+				if gaps := o.Gaps(); gaps != nil {
+					code := exit.Report(cmd.ErrOrStderr(), fmt.Errorf("the import could not list all keys in Cartwheel: %w", gaps))
+					err = cmp.Or[error](err, exit.Code(code))
+				}
+				return cmp.Or(err, remote.CheckComplete())
 			})
 		},
 	}

@@ -243,6 +243,8 @@ func runLoad(cmd *cobra.Command, remote *connect.Remote, l *bulk.Loader, in bulk
 	case in.Bytes() == 0:
 		output.Warn(stderr, "cartwheel: %s is empty; the program that has written it may have failed, or found nothing", name)
 		return exit.Code(exit.Partial)
+	case l.Gaps() != nil:
+		return fmt.Errorf("the load could not compare its records with the values that only unreachable members have: %w", l.Gaps())
 	}
 	return remote.CheckComplete()
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/cli/exit"
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/clitest"
 )
 
@@ -80,14 +79,15 @@ func TestLoadKeepsDifferentValues(t *testing.T) {
 func TestLoadThatMayHaveMissedValuesIsPartial(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-		if strings.HasSuffix(r.URL.Path, "/keys") {
-			w.Header().Set("X-Cartwheel-Warning", coverage.MissedWritesWarning)
+		isList := strings.HasSuffix(r.URL.Path, "/keys")
+		if isList && !clitest.RefuseUnlessPartial(w, r) {
+			fmt.Fprintf(w, `{"keys":[],%s}`, clitest.Gaps)
 		}
-		return false
+		return isList
 	}
 
 	got := clitest.Run(t, "key,value\na,1\n", "load", "b", "-")
-	if got.Code != exit.Partial || !strings.HasPrefix(got.Stdout, "stored 1, failed 0") {
+	if got.Code != exit.Partial || !strings.HasPrefix(got.Stdout, "stored 1, failed 0") || !strings.Contains(got.Stderr, "n3 is down") {
 		t.Errorf("%+v", got)
 	}
 }

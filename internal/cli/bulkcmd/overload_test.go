@@ -15,8 +15,7 @@ func TestExportOutlastsAnOverload(t *testing.T) {
 	bodies := map[string]string{
 		"cluster": `{"cluster":"stub"}`,
 		"props":   `{"props":{}}`,
-		"keys":    `{"keys":["k"]}{"keys":[]}`,
-		"batch":   `{"key":"k","status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":"v"}`,
+		"keys":    `{"objects":[{"key":"k","status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":"v"}]}{"objects":[]}`,
 	}
 	var mu sync.Mutex
 	refusals := map[string]int{}

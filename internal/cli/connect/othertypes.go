@@ -55,7 +55,7 @@ func (r *Remote) NoteOtherTypes(ctx context.Context, own, fact string, has func(
 // NoteIfBucketIsElsewhere prints a note if a bucket has no keys, but a bucket of that name in another type has.
 func (r *Remote) NoteIfBucketIsElsewhere(ctx context.Context, bucket client.Bucket) {
 	r.NoteOtherTypes(ctx, bucket.Type, "the keys of the bucket "+bucket.Name+" are", func(ctx context.Context, c *client.Client, typ string) bool {
-		page, err := c.KeysPage(ctx, client.Bucket{Type: typ, Name: bucket.Name}, client.ListOptions{Limit: 1})
+		page, err := c.KeysPage(ctx, client.Bucket{Type: typ, Name: bucket.Name}, client.ListOptions{Limit: 1, Partial: true})
 		return err == nil && len(page.Names) > 0
 	})
 }

@@ -23,8 +23,6 @@ import (
 
 // Remote describes how to connect to the cluster that the global flags select.
 type Remote struct {
-	OnLocalScan func(zone string) // if set, it is called as in client.Config
-
 	Endpoints   []string
 	files       credentialFiles
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
@@ -151,7 +149,6 @@ func (r *Remote) NewClient() (*client.Client, error) {
 		return nil, err
 	}
 	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.reportWarning, r.ringAware
-	cfg.OnLocalScan = r.OnLocalScan
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, exit.Usagef("%v", errmsg.Plain(err))

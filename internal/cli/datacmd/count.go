@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/tools/job"
 )
 
 // countJSON is the output of "count --json".
@@ -37,19 +39,29 @@ the number may lack writes that only unreachable members have.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
 			return remote.WithClient(func(c *client.Client) error {
-				n, err := c.Count(cmd.Context(), bucket, opts)
-				if err != nil {
+				n, err := countKeys(cmd.Context(), c, bucket, opts)
+				if err != nil && !isPartialResult(err) {
 					return err
 				}
 				if n == 0 {
 					defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 				}
-				err = cmdutil.PrintResult(cmd, asJSON, countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}, fmt.Sprintln(n))
-				return cmp.Or(err, remote.CheckComplete())
+				result := countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}
+				return cmp.Or(cmdutil.PrintResult(cmd, asJSON, result, fmt.Sprintln(n)), err)
 			})
 		},
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	addCountFlags(cmd.Flags(), &bucket.Type, &opts)
 	return cmd
+}
+
+// countKeys is like Client.Count, and returns a partial count if the full one could miss writes.
+func countKeys(ctx context.Context, c *client.Client, bucket client.Bucket, opts client.ListOptions) (n int64, err error) {
+	err = job.StrictFirst(func(isPartial bool) (err error) {
+		opts.Partial = isPartial
+		n, err = c.Count(ctx, bucket, opts)
+		return err
+	})
+	return n, err
 }

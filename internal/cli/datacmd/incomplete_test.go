@@ -8,42 +8,97 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cartwheel/internal/data/coverage"
-	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/testkit/clitest"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
+// runAgainst runs a command against a stub node.
+func runAgainst(t *testing.T, command string, node http.HandlerFunc) clitest.Result {
+	server := clitest.StartServer(t, rawhttp.AsNode(node))
+	return clitest.Run(t, "", append(strings.Fields(command), "--endpoint", server.URL)...)
+}
+
 func TestScanThatMayMissWritesPrintsItsResultAndExitsWith7(t *testing.T) {
-	const object = `{"objects":[{"key":"a","status":200,"value":"v"}]%s}`
-	for _, test := range []struct{ command, body, want, warning string }{
-		{"count b", `{"count":1}%.0s`, "1\n", coverage.MissedWritesWarning},
-		{"keys b", `{"keys":["a"]}{"keys":[]%s}`, "a\n", coverage.MissedWritesWarning},
-		{"keys b --json", `{"keys":["a"]}{"keys":[]%s}`, "{\"keys\": [\n  \"a\"\n]}\n", coverage.MissedWritesWarning},
-		{"keys b --values", object, "a\tv\n", coverage.MissedWritesWarning},
-		{"buckets", `{"buckets":["a"]}{"buckets":[]%s}`, "a\n", coverage.MissedWritesWarning},
-		{"query b $key a z", `{"keys":["a"]%s}`, "a\n", coverage.MissedWritesWarning},
-		{"query b x_bin a --partial", `{"keys":["a"]%s}`, "a\n", index.UncertainWarning},
+	for _, test := range []struct{ command, body, want string }{
+		{"count b", `{"count":1%s}`, "1\n"},
+		{"keys b", `{"keys":["a"]}{"keys":[]%s}`, "a\n"},
+		{"keys b --limit 1", `{"keys":["a"]}{"keys":[]%s}`, "a\n"},
+		{"keys b --json", `{"keys":["a"]}{"keys":[]%s}`, "{\"keys\": [\n  \"a\"\n]}\n"},
+		{"keys b --values", `{"objects":[{"key":"a","status":200,"value":"v"}]%s}`, "a\tv\n"},
+		{"buckets", `{"buckets":["a"]}{"buckets":[]%s}`, "a\n"},
+		{"query b $key a z", `{"keys":["a"]%s}`, "a\n"},
 	} {
-		run := func(header, field string) clitest.Result {
-			server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
-				isScan := strings.Contains(r.URL.Path, "/buckets")
-				if isScan && r.FormValue("scope") != "cluster" {
-					t.Errorf("%s does not read all zones: %s", test.command, r.URL)
-				}
-				w.Header().Set("X-Cartwheel-Warning", header)
-				fmt.Fprintf(w, test.body, field)
-			}))
-			return clitest.Run(t, "", append(strings.Fields(test.command), "--endpoint", server.URL)...)
+		warnsOf := func(warning string) http.HandlerFunc {
+			return func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("X-Cartwheel-Warning", warning)
+				fmt.Fprintf(w, test.body, "")
+			}
 		}
 
-		run("Another warning.", "").Expect(t, test.command+" with another warning", 0, test.want, "Another warning")
-		run("Another warning. "+test.warning, "").Expect(t, test.command, 7, test.want, "writes")
-		if test.command != "count b" { // A count sends its headers only at the end.
-			run("", fmt.Sprintf(`,"warning":%q`, test.warning)).Expect(t, test.command+" with a late warning", 7, test.want, "writes")
+		runAgainst(t, test.command, func(w http.ResponseWriter, r *http.Request) {
+			if r.FormValue("scope") != "cluster" {
+				t.Errorf("%s does not read all zones: %s", test.command, r.URL)
+			}
+			if !clitest.RefuseUnlessPartial(w, r) {
+				fmt.Fprintf(w, test.body, ","+clitest.Gaps)
+			}
+		}).Expect(t, test.command, 7, test.want, "gap in partition 3: n3 is down", "the results are partial")
+
+		outage := runAgainst(t, test.command, func(w http.ResponseWriter, r *http.Request) {
+			if r.FormValue("partial") != "" {
+				t.Errorf("%s accepts any gap: %s", test.command, r.URL)
+			}
+			http.Error(w, "most owners are down; add partial=true to accept that", http.StatusServiceUnavailable)
+		})
+		outage.Expect(t, test.command+" without most owners", 5, "", "most owners are down")
+		if strings.Contains(outage.Stderr, "partial=true") {
+			t.Errorf("%s suggests a parameter that its user cannot set: %s", test.command, outage.Stderr)
 		}
+
+		runAgainst(t, test.command, warnsOf("Another warning.")).Expect(t, test.command+" with another warning", 0, test.want, "Another warning")
+		runAgainst(t, test.command, warnsOf("Another warning. "+clitest.PreviousGapWarning)).
+			Expect(t, test.command+" with the PreviousRelease", 7, test.want, "Another warning", "can miss writes")
 	}
+}
+
+func TestMemberFailsDuringAList(t *testing.T) {
+	node := func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("partial") == "true" {
+			fmt.Fprintf(w, `{"keys":["a","b"]}{"keys":[],%s}`, clitest.Gaps)
+			return
+		}
+		if r.FormValue("start") == "" {
+			fmt.Fprint(w, `{"keys":["a"]}`)
+		}
+		fmt.Fprint(w, `{"error":"n3 is down","code":"may_miss_writes"}{`)
+	}
+
+	runAgainst(t, "keys b --sort", node).Expect(t, "sorted", 7, "a\nb\n", "n3 is down")
+	runAgainst(t, "keys b", node).Expect(t, "unsorted", 5, "a\n", "the list is incomplete after 1 name: n3 is down")
+}
+
+func TestPartialQueryOfThePreviousReleaseExitsWith7(t *testing.T) {
+	runAgainst(t, "query b x_bin a --partial", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Cartwheel-Warning", "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes.")
+		fmt.Fprint(w, `{"keys":["a"]}`)
+	}).Expect(t, "query", 7, "a\n", "fallback nodes")
+}
+
+func TestDropContinuesWithItsCutoffIfItMayMissWrites(t *testing.T) {
+	const cutoff = "2026-01-31T12:00:00Z"
+	var strictRequests atomic.Int64
+	got := runAgainst(t, "bucket drop b --yes", func(w http.ResponseWriter, r *http.Request) {
+		ending := `"dropped":0,"error":"n3 is down","code":"may_miss_writes"`
+		switch {
+		case r.FormValue("partial") == "true" && r.FormValue("before") == cutoff:
+			ending = `"dropped":3,"partial":true,"error":"Keys remain."`
+		case strictRequests.Add(1) == 1:
+			ending = strings.Replace(ending, "0", "2", 1)
+		}
+		fmt.Fprintf(w, `{"before":%q,%s}`, cutoff, ending)
+	})
+	got.Expect(t, "drop", 7, "dropped 5 keys from b\n", "Keys remain.")
 }
 
 func TestPartialDropExitsWith7WithoutARetry(t *testing.T) {

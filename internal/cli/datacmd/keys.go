@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -19,6 +20,7 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/job"
 )
 
 // newKeysCmd returns "keys", which lists the keys in a bucket.
@@ -34,7 +36,8 @@ func newKeysCmd(remote *connect.Remote) *cobra.Command {
 		Short: "List the keys in a bucket",
 		Long: `Print the keys in a bucket, one per line. Without --prefix, this scans the whole bucket. If some
 partitions cannot be listed, the command fails and the keys printed so far are an incomplete list.
-The exit code is 7 if the list may lack writes that only unreachable members have.
+The exit code is 7 if the list may lack writes that only unreachable members have. If a member
+fails while an unsorted list is being printed, so that it could lack such writes, the command fails.
 
 Keys can contain any bytes, including line breaks. With --json, each key is a string, or an object
 {"base64":"..."} if the key is not valid UTF-8.
@@ -50,11 +53,12 @@ See docs/develop/lists-and-batches.md.`,
 				return exit.Usagef("--resolve needs --values")
 			}
 			if values {
-				return hitOutput{json: asJSON}.print(cmd, remote, bucket, opts.Limit, "objects", func(c *client.Client) iter.Seq2[client.Hit, error] {
+				return hitOutput{json: asJSON}.print(cmd, remote, bucket, opts.Limit, "objects", func(c *client.Client, isPartial bool) iter.Seq2[client.Hit, error] {
+					opts.Partial = isPartial
 					return c.Objects(cmd.Context(), bucket, opts)
 				})
 			}
-			return printList(cmd, remote, bucket, opts, asJSON, "keys", func(c *client.Client) iter.Seq2[string, error] {
+			return printList(cmd, remote, bucket, opts, asJSON, "keys", func(c *client.Client, opts client.ListOptions) iter.Seq2[string, error] {
 				return c.Keys(cmd.Context(), bucket, opts)
 			})
 		},
@@ -86,13 +90,27 @@ func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 // whose field noun holds the names, and leaves that object unterminated if the list fails. It
 // returns a usage error if opts.Limit is negative. For a list of buckets, bucket has no name.
 func printList(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, opts client.ListOptions, asJSON bool, noun string,
-	list func(*client.Client) iter.Seq2[string, error]) error {
+	list func(*client.Client, client.ListOptions) iter.Seq2[string, error]) error {
 	if opts.Limit < 0 {
 		return exit.Usagef("--limit %d must not be negative", opts.Limit)
 	}
+
+	var sortKey func(string) string
+	if opts.Sorted || opts.Limit > 0 {
+		sortKey = func(name string) string { return name }
+	}
+
 	return remote.WithClient(func(c *client.Client) error {
+		names := job.StrictFirstList(opts.Limit, sortKey, func(isPartial bool) iter.Seq2[string, error] {
+			opts.Partial = isPartial
+			return list(c, opts)
+		})
+
 		p := newNamePrinter(cmd.OutOrStdout(), noun, asJSON)
-		for name, err := range list(c) {
+		for name, err := range names {
+			if isPartialResult(err) {
+				return cmp.Or(p.finish(), err)
+			}
 			if err == nil {
 				err = p.print(name)
 			}
@@ -106,8 +124,14 @@ func printList(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket,
 		if p.count == 0 && bucket.Name != "" {
 			defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 		}
-		return cmp.Or(p.finish(), remote.CheckComplete())
+		return p.finish()
 	})
+}
+
+// isPartialResult reports whether err only says that a result, which must still be printed, has gaps.
+func isPartialResult(err error) bool {
+	_, isPartial := errors.AsType[*client.PartialError](err)
+	return isPartial
 }
 
 // namePrinter streams a list of keys or buckets as lines or as JSON.

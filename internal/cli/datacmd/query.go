@@ -4,11 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"io"
 	"iter"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,9 +12,9 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
-	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/job"
 )
 
 // newQueryCmd returns "query", which prints the keys that have a term or a range of terms.
@@ -40,7 +36,8 @@ columns is escaped only on a terminal, so use --json in a script if keys can con
 Declare an index with "cartwheel index add". If NAME is not declared and no value has it as a header,
 the command exits with 3. For an index of headers that may be empty, use
 --allow-empty. A query also fails while the index is being built, or if too few replicas can be
-read. The hits printed before that are incomplete.
+read. The hits printed before that are incomplete. A query of $key or $bucket exits with 7, as
+"cartwheel keys" does, if it may lack writes that only unreachable members have.
 
 See docs/develop/indexes.md.`,
 		Example: `  cartwheel query users email_bin anna@example.com --values
@@ -56,7 +53,8 @@ See docs/develop/indexes.md.`,
 				return exit.Usagef("--resolve needs --values")
 			}
 			show.terms, show.index = show.terms || show.json, q.Index
-			err := show.print(cmd, remote, bucket, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
+			err := show.print(cmd, remote, bucket, q.Limit, "hits", func(c *client.Client, isPartial bool) iter.Seq2[client.Hit, error] {
+				q.Partial = q.Partial || isPartial
 				return c.Query(cmd.Context(), bucket, q)
 			})
 			if errors.Is(err, client.ErrUndeclaredIndex) {
@@ -72,7 +70,7 @@ See docs/develop/indexes.md.`,
 	addResolveFlag(cmd, &q.Resolve)
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
-	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")
+	f.BoolVar(&q.Partial, "partial", false, "if too few members are up, print the hits that can be read, name the gaps, and exit with code 7")
 	f.BoolVar(&q.AllowEmpty, "allow-empty", false, "succeed if an index of headers has no entries")
 	cmdutil.AddScopeFlag(f, &q.Scope)
 	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
@@ -100,7 +98,7 @@ type hitOutput struct {
 // print prints hits as they arrive. In JSON, the field noun holds the hits, and a failure leaves the
 // document unterminated.
 func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, limit int, noun string,
-	hits func(*client.Client) iter.Seq2[client.Hit, error]) error {
+	list func(c *client.Client, isPartial bool) iter.Seq2[client.Hit, error]) error {
 	if limit < 0 {
 		return exit.Usagef("--limit %d must not be negative", limit)
 	}
@@ -109,9 +107,14 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket clie
 		if o.json {
 			write = o.writeJSON
 		}
-		for hit, err := range hits(c) {
-			if partial, ok := errors.AsType[*client.PartialError](err); ok {
-				return cmp.Or(p.finish(), reportGaps(cmd.ErrOrStderr(), partial))
+
+		// Only key lists and the built-in indexes fail with ErrMayMissWrites, and they are sorted by key.
+		keyOf := func(hit client.Hit) string { return hit.Key.Key }
+		hits := job.StrictFirstList(limit, keyOf, func(isPartial bool) iter.Seq2[client.Hit, error] { return list(c, isPartial) })
+
+		for hit, err := range hits {
+			if isPartialResult(err) {
+				return cmp.Or(p.finish(), err)
 			}
 			if err == nil {
 				decodeCounter(hit.Key, hit.Object)
@@ -129,21 +132,8 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket clie
 				defer noteIfIndexIsElsewhere(cmd, remote, bucket, o.index)
 			}
 		}
-		return cmp.Or(p.finish(), remote.CheckComplete())
+		return p.finish()
 	})
-}
-
-// reportGaps prints one line for all partitions that share a reason, and returns the exit code.
-func reportGaps(stderr io.Writer, partial *client.PartialError) error {
-	partitions := map[string][]string{}
-	for _, gap := range partial.Gaps {
-		partitions[gap.Reason] = append(partitions[gap.Reason], strconv.Itoa(gap.Partition))
-	}
-	for _, reason := range slices.Sorted(maps.Keys(partitions)) {
-		output.Warn(stderr, "gap in partitions %s: %s", strings.Join(partitions[reason], ", "), reason)
-	}
-	output.Warn(stderr, "cartwheel: %s", errmsg.Plain(partial))
-	return exit.Code(exit.Partial)
 }
 
 // writeLines writes one line for a hit, or for each of its values. A program receives a key without

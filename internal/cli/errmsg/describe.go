@@ -275,6 +275,7 @@ var packageNames = regexp.MustCompile(`(^|\n|[:;,] |\()` +
 	`(?:(?:bench|check|client|datadir|gossip|membership|node|props|quorum|replica|ring|storage|transport|vclock): )+`)
 
 // Plain returns an error's text on one line and without package prefixes such as "storage: ".
+// It also removes a node's advice to add a parameter that commands choose themselves.
 func Plain(err error) string {
-	return strings.NewReplacer("?\n", "? ", "\n", "; ").Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
+	return strings.NewReplacer("?\n", "? ", "\n", "; ", "; add partial=true to accept that", "").Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
 }

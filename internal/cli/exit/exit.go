@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/server/auth"
+	"cartwheel/internal/tools/job"
 )
 
 // These are the exit codes of all commands. Scripts depend on them, so they must not change.
@@ -64,12 +65,18 @@ func Report(w io.Writer, err error) int {
 	if code, ok := errors.AsType[Code](err); ok {
 		return int(code)
 	}
+	partial, isPartial := errors.AsType[*client.PartialError](err)
+	if isPartial {
+		for _, line := range job.DescribeGaps(partial.Gaps) {
+			output.Warn(w, "%s", line)
+		}
+	}
 	// An error can quote its input, and the input can be a token file that was given by mistake.
 	output.Warn(w, "cartwheel: %s", auth.Redact(errmsg.Full(err)))
 	if _, ok := errors.AsType[usageError](err); ok || isRejectedByClient(err) {
 		return Usage
 	}
-	if errors.Is(err, client.ErrChangeUnconfirmed) || errors.Is(err, client.ErrDropPartial) {
+	if isPartial || errors.Is(err, client.ErrChangeUnconfirmed) || errors.Is(err, client.ErrDropPartial) {
 		return Partial
 	}
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && (e.Linearizable || e.Forgotten) {

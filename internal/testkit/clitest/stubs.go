@@ -1,12 +1,12 @@
 package clitest
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -93,70 +93,71 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 	return requests
 }
 
-// ServeBucket starts a stub node that serves the keys for an export, and points CARTWHEEL_ENDPOINT
-// to it. props is the bucket's resolve property. The value of each key is the key itself, unless
-// response returns a batch line for that key. A read that overrides the rule lww gets the value "alone".
+// ServeBucket starts a stub node that lists the keys, and points CARTWHEEL_ENDPOINT to it. props is
+// the bucket's resolve property. The value of each key is the key itself, unless response returns its
+// object, or an object without a key, which is the error of the list. A list that overrides the rule
+// lww gets the value "alone".
 func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
 	startNode(t, func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil { // the client has disconnected
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/cluster"):
 			_, _ = io.WriteString(w, `{"cluster":"stub"}`)
+			return
 		case strings.HasSuffix(r.URL.Path, "/props"):
 			_, _ = fmt.Fprintf(w, `{"props":{"resolve":%q}}`, props)
-		case strings.HasSuffix(r.URL.Path, "/keys"):
-			if key := r.URL.Query().Get("prefix"); key != "" { // The export checks whether a key was deleted.
-				if strings.Contains(response(key), `"deleted":true`) {
-					_, _ = io.WriteString(w, `{"keys":[]}`)
-				} else {
-					_, _ = fmt.Fprintf(w, `{"keys":[%q]}`, key)
-				}
-				return
-			}
-			var rest []string
-			for _, k := range keys {
-				if k >= r.URL.Query().Get("start") {
-					rest = append(rest, k)
-				}
-			}
-			b, err := json.Marshal(map[string][]string{"keys": rest})
+			return
+		}
+
+		first, _ := slices.BinarySearch(keys, r.FormValue("start"))
+		if r.FormValue("values") != "true" {
+			names, err := json.Marshal(keys[first:])
 			if err != nil {
 				panic(err)
 			}
-			_, _ = fmt.Fprintf(w, `%s{"keys":[]}`, b)
-		case strings.HasSuffix(r.URL.Path, "/batch"):
-			for line := range bytes.Lines(body) {
-				var op struct{ Key string }
-				if err := json.Unmarshal(line, &op); err != nil {
-					panic(err)
-				}
-				if line := response(op.Key); line != "" {
-					_, _ = fmt.Fprintln(w, line)
-					continue
-				}
-				value := op.Key
-				if props == "lww" && r.URL.Query().Get("resolve") == "siblings" {
-					value = "alone"
-				}
-				_, _ = fmt.Fprintf(w, `{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`+"\n", op.Key, value)
+			_, _ = fmt.Fprintf(w, `{"keys":%s}{"keys":[]}`, names)
+			return
+		}
+
+		for _, key := range keys[first:] {
+			mu.Lock()
+			object := response(key)
+			mu.Unlock()
+
+			value := key
+			if props == "lww" && r.FormValue("resolve") == "siblings" {
+				value = "alone"
 			}
-		default: // a read of a single object
-			if r.URL.Query().Get("resolve") != "siblings" {
-				w.WriteHeader(http.StatusBadRequest)
+			if object == "" {
+				object = fmt.Sprintf(`{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`, key, value)
+			}
+
+			if !strings.HasPrefix(object, `{"key"`) {
+				_, _ = io.WriteString(w, object)
 				return
 			}
-			w.Header().Set("Content-Type", "text/plain")
-			w.Header().Set("X-Riak-Vclock", "c")
-			_, _ = io.WriteString(w, "alone")
+			_, _ = fmt.Fprintf(w, `{"objects":[%s]}`, object)
 		}
+		_, _ = io.WriteString(w, `{"objects":[]}`)
 	})
+}
+
+// PreviousGapWarning is the warning with which a node of the PreviousRelease sends a list that may miss writes.
+const PreviousGapWarning = "The members that could not be read are enough for a write quorum, so this request can miss writes and deletes " +
+	`that only they have; repeat it when "cartwheel status" shows a healthy cluster.`
+
+// Gaps is the JSON member with which a partial list ends.
+const Gaps = `"gaps":[{"partition":3,"reason":"n3 is down"}]`
+
+// RefuseUnlessPartial responds as a node does if a list could miss writes. It returns false, and sends nothing, for a partial list.
+func RefuseUnlessPartial(w http.ResponseWriter, r *http.Request) bool {
+	if r.URL.Query().Get("partial") == "true" {
+		return false
+	}
+	w.Header().Set("X-Cartwheel-Error-Code", "may_miss_writes")
+	http.Error(w, "n3 is down; add partial=true to accept that", http.StatusServiceUnavailable)
+	return true
 }
 
 // ServeProperties starts a stub node and points CARTWHEEL_ENDPOINT to it. The stub serves fixed

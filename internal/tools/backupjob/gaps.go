@@ -1,13 +1,13 @@
 package backupjob
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"cartwheel/client"
 	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/tools/job"
 )
 
 // PartialError means that a job has finished, but that its result is incomplete. [Job.Notify] has
@@ -63,37 +63,11 @@ func (j *Job) sortedGaps() []archive.Gap {
 
 // reportGaps reports gaps to the operator, with one line for all partitions that share a reason.
 func (j *Job) reportGaps(gaps []archive.Gap) {
-	var reasons []string
-	partitions := map[string][]int{}
-	for _, gap := range gaps {
-		if partitions[gap.Reason] == nil {
-			reasons = append(reasons, gap.Reason)
-		}
-		partitions[gap.Reason] = append(partitions[gap.Reason], gap.Partition)
+	converted := make([]client.Gap, len(gaps))
+	for i, gap := range gaps {
+		converted[i] = client.Gap(gap)
 	}
-	for _, reason := range reasons {
-		noun := "partition"
-		if len(partitions[reason]) > 1 {
-			noun = "partitions"
-		}
-		j.Notify(fmt.Sprintf("gap in %s %s: %s", noun, formatRanges(partitions[reason]), reason))
+	for _, line := range job.DescribeGaps(converted) {
+		j.Notify(line)
 	}
-}
-
-// formatRanges joins sorted numbers, and writes three or more consecutive numbers as a range: "0-5,
-// 7, 8".
-func formatRanges(numbers []int) string {
-	var parts []string
-	for len(numbers) > 0 {
-		n := 1
-		for n < len(numbers) && numbers[n] == numbers[0]+n {
-			n++
-		}
-		if n < 3 {
-			parts, numbers = append(parts, strconv.Itoa(numbers[0])), numbers[1:]
-		} else {
-			parts, numbers = append(parts, fmt.Sprintf("%d-%d", numbers[0], numbers[n-1])), numbers[n:]
-		}
-	}
-	return strings.Join(parts, ", ")
 }

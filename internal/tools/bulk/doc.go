@@ -3,7 +3,7 @@
 //
 //   - A [Loader] (load.go) implements "cartwheel load". It stores records from a file, in batches or
 //     one by one.
-//   - An [Exporter] (export.go) implements "cartwheel export". It writes the objects of a bucket as
+//   - An [Exporter] (export.go) implements "cartwheel export". It writes a list with values as
 //     records that a Loader can read.
 //   - An [Importer] (import.go) implements "cartwheel import". It saves the key lists of a [Riak]
 //     bucket in a temporary file, and then compares and copies each key.

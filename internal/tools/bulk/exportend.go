@@ -23,20 +23,8 @@ func (e *Exporter) markGap(reason error) error {
 	return e.Out.WriteError(reason)
 }
 
-// markMissedWrites marks a gap once a list may have missed writes.
-func (e *Exporter) markMissedWrites() error {
-	if e.hasMarkedMissedWrites || e.MayMissWrites == nil || !e.MayMissWrites() {
-		return nil
-	}
-	e.hasMarkedMissedWrites = true
-	return e.markGap(errMayMissWrites)
-}
-
 // finish returns the result of an export that has ended with err. It ends an incomplete export with an error line.
 func (e *Exporter) finish(err error) error {
-	if err == nil {
-		err = e.markMissedWrites()
-	}
 	if err == nil && e.firstGap != nil {
 		err = fmt.Errorf("%w: %w", ErrExportHasGaps, e.firstGap)
 	}

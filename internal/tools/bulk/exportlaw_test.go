@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,17 +20,12 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// connectTo returns a client of a node, and a function that reports whether it was warned of missed writes.
-func connectTo(m *nodetest.Node) (c *client.Client, mayMissWrites func() bool) {
-	var isWarned atomic.Bool
-	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) {
-		if strings.Contains(text, "can miss writes") {
-			isWarned.Store(true)
-		}
-	}})
+// connectTo returns a client of a node.
+func connectTo(m *nodetest.Node) *client.Client {
+	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(string) {}})
 	nodetest.Must(m.Env.T, err)
 	m.Env.T.Cleanup(c.Close)
-	return c, isWarned.Load
+	return c
 }
 
 // startOtherCluster starts a cluster of one node.
@@ -95,7 +89,7 @@ func (x *exportTrial) heal() {
 
 func (x *exportTrial) run(ctx context.Context, e *Exporter, out io.Writer) error {
 	buffer := recordfile.NewBuffer(out)
-	e.Client, e.MayMissWrites = connectTo(x.source)
+	e.Client = connectTo(x.source)
 	e.Bucket = client.Bucket{Name: "b"}
 	e.List.Prefix = x.prefix
 	e.RetryFor = 5 * time.Second

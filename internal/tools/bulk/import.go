@@ -162,8 +162,8 @@ func (b *bucketImport) run(ctx context.Context) error {
 		return err
 	}
 
-	return b.retryTransient(ctx, func() error {
-		count, err := b.Client.Count(ctx, b.to.bucket, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster})
+	return b.listInCartwheel(ctx, func(opts client.ListOptions) error {
+		count, err := b.Client.Count(ctx, b.to.bucket, opts)
 		b.updateResult(func(p *ImportResult) { p.InCartwheel = count })
 		return err
 	})

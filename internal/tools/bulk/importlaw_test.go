@@ -104,7 +104,7 @@ func (x *importTrial) run(ctx context.Context, m *Importer) (err error) {
 	defer objects.Close()
 
 	m.From = &Riak{base: x.address, objects: objects.RiakAPI(), lists: web}
-	m.Client, _ = connectTo(x.target)
+	m.Client = connectTo(x.target)
 	m.Workers = 4
 	m.RetryFor = 5 * time.Second
 	m.OnDelete = func(client.Key) {}
@@ -151,7 +151,7 @@ func (x *importTrial) runInterrupted(checkpoint string) {
 
 // stored returns all values of the target.
 func (x *importTrial) stored() map[client.Key]string {
-	c, _ := connectTo(x.target)
+	c := connectTo(x.target)
 	values := map[client.Key]string{}
 	for _, bucket := range []client.Bucket{{Name: "b"}, {Name: "c"}} {
 		for key, err := range c.Keys(x.t.Context(), bucket, client.ListOptions{}) {

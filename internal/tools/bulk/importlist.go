@@ -83,24 +83,33 @@ func (m *Importer) Buckets(ctx context.Context) (list BucketList, err error) {
 	}
 
 	var notes []string
-	err = m.retryTransient(ctx, func() (err error) {
-		list.Surplus, notes, err = m.findSurplusBuckets(ctx, union)
+	err = m.listInCartwheel(ctx, func(opts client.ListOptions) (err error) {
+		list.Surplus, notes, err = m.findSurplusBuckets(ctx, union, opts)
 		return err
 	})
 	list.Notes = append(list.Notes, notes...)
 	return list, err
 }
 
+// listInCartwheel calls list with the options for all zones, and again after a temporary failure. m keeps any gaps.
+func (m *Importer) listInCartwheel(ctx context.Context, list func(client.ListOptions) error) error {
+	return m.retryTransient(ctx, func() error {
+		return m.ReadDespiteGaps(func(isPartial bool) error {
+			return list(client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster, Partial: isPartial})
+		})
+	})
+}
+
 // findSurplusBuckets counts the buckets that only Cartwheel has, and names the first ones. Riak stops listing a bucket when
 // its last key is reaped.
-func (m *Importer) findSurplusBuckets(ctx context.Context, inRiak map[string]bool) (count int, notes []string, _ error) {
+func (m *Importer) findSurplusBuckets(ctx context.Context, inRiak map[string]bool, opts client.ListOptions) (count int, notes []string, _ error) {
 	const maxNotes = 20
-	for name, err := range m.Client.Buckets(ctx, m.Type, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster}) {
+	for name, err := range m.Client.Buckets(ctx, m.Type, opts) {
 		if isUnknownType(err) {
 			break
 		}
 		if err != nil {
-			return 0, nil, err
+			return count, notes, err
 		}
 		if inRiak[name] {
 			continue

@@ -65,8 +65,7 @@ func (b *bucketImport) copyProps(ctx context.Context, riakProps, localProps map[
 		return nil
 	}
 	if typeExists {
-		page, err := b.Client.KeysPage(ctx, b.to.bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
-		if err != nil || len(page.Names) > 0 {
+		if isEmpty, err := findsNoKey(ctx, &b.Runner, b.Client, b.to.bucket, 0); !isEmpty {
 			return err
 		}
 	}

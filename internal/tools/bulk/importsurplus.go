@@ -17,8 +17,8 @@ var (
 // checkUnlistedKeys asks Riak for each key that only Cartwheel lists. If Riak has a value, all of its lists were incomplete.
 func (b *bucketImport) checkUnlistedKeys(ctx context.Context) error {
 	b.list.startList(inCartwheel)
-	err := b.retryTransient(ctx, func() error {
-		for key, err := range b.Client.Keys(ctx, b.to.bucket, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster}) {
+	err := b.listInCartwheel(ctx, func(opts client.ListOptions) error {
+		for key, err := range b.Client.Keys(ctx, b.to.bucket, opts) {
 			if err == nil {
 				err = b.list.add(key)
 			}

@@ -46,7 +46,7 @@ func TestImportContinuesOnlyAnInterruptedValue(t *testing.T) {
 
 func TestImportReplacesASetThatLeavesNoRoom(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		target, _ := connectTo(env.StartCluster(1, nodetest.TwoPartitions)[0])
+		target := connectTo(env.StartCluster(1, nodetest.TwoPartitions)[0])
 		key := client.Key{Type: "sets", Bucket: "b", Key: "k"}
 
 		for _, prefix := range []string{"a", "b"} {

@@ -14,7 +14,7 @@ import (
 const (
 	// maxObjectBytes is the size beyond which a node lets no put grow a key. Only concurrent writes can exceed it.
 	maxObjectBytes = 16 << 20
-	// batchReadLimit is the [client.BatchOptions.ReadLimit] of a load or an export.
+	// batchReadLimit limits the values that a load or an export reads at once.
 	batchReadLimit = 4 << 20
 )
 

@@ -27,8 +27,24 @@ const emptinessTimeout = 5 * time.Second
 
 // isBucketEmpty reports whether the bucket is known to have no values.
 func (l *Loader) isBucketEmpty(ctx context.Context) bool {
-	page, err := l.Client.KeysPage(ctx, l.Bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster, Timeout: emptinessTimeout})
-	return err == nil && len(page.Names) == 0 // After an error, the load reads each key, and reports the errors of those reads.
+	isEmpty, _ := findsNoKey(ctx, &l.runner, l.Client, l.Bucket, emptinessTimeout)
+	return isEmpty // After an error, the load reads each key, and reports the errors of those reads.
+}
+
+// Gaps returns a [*client.PartialError] if unreachable members may have values that the load has not seen, and otherwise nil.
+func (l *Loader) Gaps() error { return l.runner.Gaps() }
+
+// findsNoKey reports whether the members that can be read have no key of the bucket. r keeps any gaps.
+func findsNoKey(ctx context.Context, r *job.Runner, c *client.Client, bucket client.Bucket, timeout time.Duration) (isEmpty bool, err error) {
+	err = r.ReadDespiteGaps(func(isPartial bool) error {
+		page, err := c.KeysPage(ctx, bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster, Timeout: timeout, Partial: isPartial})
+		isEmpty = err == nil && len(page.Names) == 0
+		if len(page.Gaps) > 0 {
+			return &client.PartialError{Gaps: page.Gaps}
+		}
+		return err
+	})
+	return isEmpty, err
 }
 
 // storeItems makes one attempt to finish items, whose keys must differ. It sets the err field of each.

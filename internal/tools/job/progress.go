@@ -4,12 +4,15 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+
+	"cartwheel/client"
 )
 
 // Runner retries the requests of one job, and holds its progress. The zero value is ready, and all workers of the job
 // share it.
 type Runner struct {
 	served atomic.Int64 // the number of attempts that have succeeded in whole or in part
+	gaps   atomic.Pointer[client.PartialError]
 
 	mu       sync.Mutex
 	progress Progress

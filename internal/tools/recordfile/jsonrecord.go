@@ -395,6 +395,12 @@ func (o *objectBuilder) addText(name string, text []byte) {
 	o.text = appendJSONString(o.text, text)
 }
 
+// addString is like addText for a string.
+func (o *objectBuilder) addString(name, text string) {
+	o.appendName(name)
+	o.text = appendJSONString(o.text, text)
+}
+
 // addBase64 appends a field whose value is data, encoded as a string in base64.
 func (o *objectBuilder) addBase64(name string, data []byte) {
 	o.addText(name, base64.StdEncoding.AppendEncode(nil, data))
@@ -434,7 +440,11 @@ func appendCompact(to, raw []byte) []byte {
 // escaping. That choice must not change, or loading a file again would result in different values.
 func appendJSONString[Text string | []byte](to []byte, s Text) []byte {
 	start := len(to)
-	to, _ = jsontext.AppendQuote(to, s) // The error only reports that invalid UTF-8 has become U+FFFD.
+	to, _ = jsontext.AppendQuote(to, s)               // The error only reports that invalid UTF-8 has become U+FFFD.
+	if bytes.IndexByte(to[start:], "\u2028"[0]) < 0 { // Both separators start with this byte.
+		return to
+	}
+
 	for _, separator := range [...]struct{ raw, escaped string }{{"\u2028", `\u2028`}, {"\u2029", `\u2029`}} {
 		if quoted := to[start:]; bytes.Contains(quoted, []byte(separator.raw)) {
 			to = append(to[:start], bytes.ReplaceAll(quoted, []byte(separator.raw), []byte(separator.escaped))...)

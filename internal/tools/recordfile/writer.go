@@ -25,9 +25,8 @@ type Writer struct {
 // NewWriter returns a Writer that writes each line to w in one call, so w should be buffered.
 func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
-// jsonAttributes holds the fields that follow the body of a value.
+// jsonAttributes holds the fields that follow the body and the content type of a value.
 type jsonAttributes struct {
-	ContentType     string            `json:"content_type,omitempty"`
 	ContentEncoding string            `json:"content_encoding,omitempty"`
 	Expires         time.Time         `json:"expires,omitzero"`
 	Meta            map[string]string `json:"meta,omitempty"`
@@ -59,7 +58,7 @@ func (w *Writer) Write(r Record) error {
 // addRecord appends the fields of a record. A record has a value of a data type, one plain value, or siblings.
 func (o *objectBuilder) addRecord(r Record, asBase64 bool) error {
 	if utf8.ValidString(r.Key) {
-		o.addText("key", []byte(r.Key))
+		o.addString("key", r.Key)
 	} else {
 		o.addBase64("key_base64", []byte(r.Key))
 	}
@@ -67,7 +66,7 @@ func (o *objectBuilder) addRecord(r Record, asBase64 bool) error {
 		return o.addFieldsOf(jsonTypedRecord{v.Type, v.JSON, v.Sketch, v.Expires})
 	}
 	if r.Context != "" {
-		o.addText("context", []byte(r.Context))
+		o.addString("context", r.Context)
 	}
 	if len(r.Values) == 1 {
 		return o.addValue(r.Values[0], asBase64)
@@ -131,10 +130,14 @@ func (o *objectBuilder) addValue(v client.Value, asBase64 bool) error {
 	default:
 		o.addBase64("value_base64", v.Body)
 	}
+	if v.ContentType != defaultType && v.ContentType != "" {
+		o.addString("content_type", v.ContentType)
+	}
+
 	attributes := jsonAttributes{ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
 	attributes.Expires = cmp.Or(v.Expires, v.ExpireAt) // a node sets Expires, and a Reader sets ExpireAt
-	if v.ContentType != defaultType {
-		attributes.ContentType = v.ContentType
+	if attributes.ContentEncoding == "" && attributes.Expires.IsZero() && len(attributes.Meta)+len(attributes.Headers) == 0 {
+		return nil // Most values have none, and encoding/json would take a third of the time of the whole line.
 	}
 	return o.addFieldsOf(attributes)
 }

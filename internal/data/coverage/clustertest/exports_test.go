@@ -32,17 +32,17 @@ func TestExportThroughTwoZonesSkipsNoListedKey(t *testing.T) {
 		export := func(scope string) (keys int64, err error) {
 			e := bulk.Exporter{Bucket: client.Bucket{Name: "b"}, List: client.ListOptions{Scope: scope}, Out: recordfile.NewWriter(io.Discard)}
 			e.Client, err = client.New(client.Config{
-				HTTPClient: &http.Client{Transport: splitBalancer{east[0]}}, Endpoints: []string{west[0].Self().HTTP}, OnLocalScan: e.NoteZone,
+				HTTPClient: &http.Client{Transport: splitBalancer{east[0]}}, Endpoints: []string{west[0].Self().HTTP},
 			})
 			nodetest.Must(t, err)
 			defer e.Client.Close()
 			err = e.Run(t.Context())
 			return e.Progress().Counts[bulk.Exported], err
 		}
-		_, err := export(client.ScopeLocal)
-		nodetest.WantErrorWith(t, err, "use endpoints in one zone")
-		if keys, err := export(""); keys != 1 || err != nil {
-			t.Errorf("the export of all zones has %d keys: %v", keys, err)
+		for _, scope := range []string{client.ScopeLocal, ""} {
+			if keys, err := export(scope); keys != 1 || err != nil {
+				t.Errorf("the export with the scope %q has %d keys: %v", scope, keys, err)
+			}
 		}
 	})
 }
