@@ -197,3 +197,25 @@ func TestBucketsOfAllTypesAreListed(t *testing.T) {
 	expectText(b, row("tags"), "sets")
 	expectText(b, ".pager", "Buckets 26 to 26")
 }
+
+func TestListThatMayMissWritesIsShownWithItsGaps(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != "/v1/buckets/b/keys":
+			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
+		case r.FormValue("partial") != "true":
+			http.Error(w, `{"status": 503, "code": "may_miss_writes", "error": "n3 is down"}`, http.StatusServiceUnavailable)
+		default:
+			_, _ = io.WriteString(w, `{"keys": ["k"], "count": 1, "gaps": [{"partition": 3, "reason": "n3 is down"}]}`)
+		}
+	}))
+	defer s.Close()
+
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b", "header nav")
+	expectText(b, ".missing", "The list of keys may lack recent writes and deletes: n3 is down.")
+	expectText(b, ".keys", "k")
+
+	press(t, b, "Count all")
+	expectText(b, ".pager", "The count may lack recent writes and deletes: n3 is down.")
+}

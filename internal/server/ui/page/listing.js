@@ -52,6 +52,23 @@ export const entryName = ({ name, encoded }, { type, bucket }) => name == null
 /** @type {(place: Place) => string} The route that lists the keys of a bucket, or the buckets of a type. */
 export const listPath = (place) => place.bucket ? `${bucketPath(place)}/keys` : bucketsPath(place.type);
 
+/**
+ * Requests a list or a count, and accepts gaps only if the node says that the result is then nearly complete.
+ * @param {string} url
+ * @param {AbortSignal} [signal]
+ */
+async function requestRange(url, signal) {
+  let response = await sendRequest("GET", url, { signal });
+  if (response.code === "may_miss_writes") {
+    url += "&partial=true";
+    response = await sendRequest("GET", url, { signal });
+  }
+  return { url, response, body: parseJSON(response) };
+}
+
+/** @type {(subject: string, gaps?: {reason: string}[]) => string[]} Returns a message if there are gaps. */
+const describeGaps = (subject, gaps = []) => gaps.slice(0, 1).map(({ reason }) => `The ${subject} may lack recent writes and deletes: ${reason}.`);
+
 export class Listing {
   /** @type {Page} */
   page = { entries: [], errors: [], urls: [] };
@@ -83,11 +100,11 @@ export class Listing {
    * @returns {Promise<Page>}
    */
   async fetchPage(continuation, signal, { place = this.place, limit = PAGE_SIZE, subject = this.kind } = {}) {
-    const url = this.url(`limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`, listPath(place));
-    const response = await sendRequest("GET", url, { signal }), body = parseJSON(response), page = { entries: [], errors: [], urls: [url] };
+    const query = `limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`;
+    const { url, response, body } = await requestRange(this.url(query, listPath(place)), signal), page = { entries: [], errors: [], urls: [url] };
     if (isMissing(response) && BUILT_IN_TYPES.has(place.type)) return page; // Its first update creates such a type.
     if (!body?.[this.kind]) return { ...page, errors: [`The ${subject} could not be listed: ${errorMessage(response)}`] };
-    return { ...page, entries: body[this.kind].map(entryOf), next: body.continuation };
+    return { ...page, entries: body[this.kind].map(entryOf), next: body.continuation, errors: describeGaps(`list of ${subject}`, body.gaps) };
   }
 
   /**
@@ -161,15 +178,15 @@ export class KeyCount {
 
   /** @type {(label: string, format: (keys: number) => string) => unknown} Shows the result, or the button that requests it. */
   view(label, format) {
-    if (this.#result != null) return typeof this.#result === "number" ? format(this.#result) : this.#result;
-    return [button(label, () => this.#request(), { class: "quiet count", title: "Counting scans the whole bucket" }),
-      this.#failure && h("small.error", { role: "alert" }, this.#failure)];
+    const failure = this.#failure && h("small.error", { role: "alert" }, this.#failure);
+    if (this.#result != null) return typeof this.#result === "number" ? [format(this.#result), failure] : this.#result;
+    return [button(label, () => this.#request(), { class: "quiet count", title: "Counting scans the whole bucket" }), failure];
   }
 
   async #request() {
     this.#result = " Counting…";
-    const response = await sendRequest("GET", this.url);
-    this.#result = parseJSON(response)?.count ?? null;
-    this.#failure = `The keys could not be counted: ${errorMessage(response)}`;
+    const { response, body } = await requestRange(this.url);
+    this.#result = body?.count ?? null;
+    this.#failure = this.#result == null ? `The keys could not be counted: ${errorMessage(response)}` : describeGaps("count", body.gaps).join("");
   }
 }
