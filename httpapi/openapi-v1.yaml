@@ -71,7 +71,7 @@ paths:
           name: partial
           schema:
             type: boolean
-        - description: Return 503 if the members that cannot be read are enough for a write quorum. Otherwise such a page has a warning, and `may_miss_writes` in its header. This parameter excludes `partial`.
+        - description: If the members that cannot be read are enough for a write quorum, a page returns 503. With `strict=false` or `partial=true`, it has `may_miss_writes` in its header instead. `strict=true` excludes `partial`.
           in: query
           name: strict
           schema:
@@ -128,7 +128,7 @@ paths:
           name: partial
           schema:
             type: boolean
-        - description: Return 503 if the members that cannot be read are enough for a write quorum. Otherwise such a page has a warning, and `may_miss_writes` in its header. This parameter excludes `partial`.
+        - description: If the members that cannot be read are enough for a write quorum, a page returns 503. With `strict=false` or `partial=true`, it has `may_miss_writes` in its header instead. `strict=true` excludes `partial`.
           in: query
           name: strict
           schema:
@@ -175,6 +175,7 @@ paths:
         - $ref: '#/components/parameters/sort'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -197,6 +198,7 @@ paths:
         - $ref: '#/components/parameters/sort'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -237,6 +239,11 @@ paths:
           schema:
             format: date-time
             type: string
+        - description: Delete the keys that can be listed instead of failing if the list could miss writes. Such a drop ends with `partial`.
+          in: query
+          name: partial
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/timeout'
       responses:
         "200":
@@ -634,7 +641,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -662,7 +669,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -696,7 +703,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -724,7 +731,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -771,6 +778,11 @@ paths:
           required: true
           schema:
             type: string
+        - description: Delete the keys that can be listed instead of failing if the list could miss writes. Such a drop ends with `partial`.
+          in: query
+          name: partial
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/timeout'
       responses:
         "200":
@@ -800,6 +812,15 @@ paths:
         - $ref: '#/components/parameters/resolve'
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
+        - $ref: '#/components/parameters/r'
+        - $ref: '#/components/parameters/pr'
+        - $ref: '#/components/parameters/notfound_ok'
+        - $ref: '#/components/parameters/basic_quorum'
+        - $ref: '#/components/parameters/read_repair'
+        - $ref: '#/components/parameters/consistency'
+        - $ref: '#/components/parameters/sloppy_quorum'
+        - $ref: '#/components/parameters/node_confirms'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -828,6 +849,15 @@ paths:
         - $ref: '#/components/parameters/resolve'
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
+        - $ref: '#/components/parameters/r'
+        - $ref: '#/components/parameters/pr'
+        - $ref: '#/components/parameters/notfound_ok'
+        - $ref: '#/components/parameters/basic_quorum'
+        - $ref: '#/components/parameters/read_repair'
+        - $ref: '#/components/parameters/consistency'
+        - $ref: '#/components/parameters/sloppy_quorum'
+        - $ref: '#/components/parameters/node_confirms'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -2332,6 +2362,7 @@ paths:
         - $ref: '#/components/parameters/sort'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -2358,6 +2389,7 @@ paths:
         - $ref: '#/components/parameters/sort'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -2398,6 +2430,11 @@ paths:
           schema:
             format: date-time
             type: string
+        - description: Delete the keys that can be listed instead of failing if the list could miss writes. Such a drop ends with `partial`.
+          in: query
+          name: partial
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/timeout'
       responses:
         "200":
@@ -2883,7 +2920,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -2913,7 +2950,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -2950,7 +2987,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -2980,7 +3017,7 @@ paths:
         - $ref: '#/components/parameters/max_results'
         - $ref: '#/components/parameters/indexContinuation'
         - $ref: '#/components/parameters/indexStream'
-        - $ref: '#/components/parameters/indexPartial'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
         - $ref: '#/components/parameters/indexTimeout'
@@ -3027,6 +3064,11 @@ paths:
           required: true
           schema:
             type: string
+        - description: Delete the keys that can be listed instead of failing if the list could miss writes. Such a drop ends with `partial`.
+          in: query
+          name: partial
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/timeout'
       responses:
         "200":
@@ -3057,6 +3099,15 @@ paths:
         - $ref: '#/components/parameters/resolve'
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
+        - $ref: '#/components/parameters/r'
+        - $ref: '#/components/parameters/pr'
+        - $ref: '#/components/parameters/notfound_ok'
+        - $ref: '#/components/parameters/basic_quorum'
+        - $ref: '#/components/parameters/read_repair'
+        - $ref: '#/components/parameters/consistency'
+        - $ref: '#/components/parameters/sloppy_quorum'
+        - $ref: '#/components/parameters/node_confirms'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -3087,6 +3138,15 @@ paths:
         - $ref: '#/components/parameters/resolve'
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
+        - $ref: '#/components/parameters/r'
+        - $ref: '#/components/parameters/pr'
+        - $ref: '#/components/parameters/notfound_ok'
+        - $ref: '#/components/parameters/basic_quorum'
+        - $ref: '#/components/parameters/read_repair'
+        - $ref: '#/components/parameters/consistency'
+        - $ref: '#/components/parameters/sloppy_quorum'
+        - $ref: '#/components/parameters/node_confirms'
+        - $ref: '#/components/parameters/partial'
         - $ref: '#/components/parameters/listTimeout'
       responses:
         "200":
@@ -3866,12 +3926,6 @@ components:
       required: true
       schema:
         type: string
-    indexPartial:
-      description: Return the results that can be read even if some partitions have too few owners. Such a response has `gaps`.
-      in: query
-      name: partial
-      schema:
-        type: boolean
     indexStatusTimeout:
       description: This parameter has no effect. A member that does not respond within one second is reported as unreachable.
       in: query
@@ -3965,6 +4019,12 @@ components:
       name: notfound_ok
       schema:
         $ref: '#/components/schemas/Switch'
+    partial:
+      description: Return the results that can be read instead of 503 if they could miss writes. Such a response has `gaps`.
+      in: query
+      name: partial
+      schema:
+        type: boolean
     pr:
       description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes.
       in: query
@@ -4415,7 +4475,7 @@ components:
                 format: date-time
                 type: string
               code:
-                description: The stable code of an error. Only the /v1 paths have it.
+                description: The stable code of an error. Paths without /v1 have it only for `may_miss_writes`.
                 type: string
               done:
                 type: boolean
@@ -4504,8 +4564,9 @@ components:
             $ref: '#/components/schemas/IndexResults'
         multipart/mixed: {}
       description: |
-        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member apart from `warning`, and
-        the last part may have a `continuation` or an `error`. A warning says if unreachable members may hide writes.
+        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member, and
+        the last parts may have `gaps` and a `continuation`. If a stream fails, the node sends a part with an `error`, and closes
+        the connection without the final boundary.
       headers:
         X-Cartwheel-Warning:
           $ref: '#/components/headers/Warning'
@@ -4539,8 +4600,8 @@ components:
           schema:
             $ref: '#/components/schemas/Names'
       description: |
-        The names, or their count. A stream is a sequence of JSON objects, and its last object contains either no names
-        or an error.
+        The names, or their count. A stream is a sequence of JSON objects, and its last object contains no names. If a stream
+        fails, the node sends an object with an `error` and an opening brace, and closes the connection.
       headers:
         X-Cartwheel-Warning:
           $ref: '#/components/headers/Warning'
@@ -5706,6 +5767,20 @@ components:
         - risks
         - refused
       type: object
+    Gaps:
+      description: Only with `partial=true`. The partitions in which the results of this page or stream may be missing or outdated.
+      items:
+        additionalProperties: false
+        properties:
+          partition:
+            type: integer
+          reason:
+            type: string
+        required:
+          - partition
+          - reason
+        type: object
+      type: array
     History:
       additionalProperties: false
       properties:
@@ -5779,19 +5854,7 @@ components:
           description: Only in a stream.
           type: string
         gaps:
-          description: Only with `partial=true`. The partitions in which the results of this page may be missing or outdated.
-          items:
-            additionalProperties: false
-            properties:
-              partition:
-                type: integer
-              reason:
-                type: string
-            required:
-              - partition
-              - reason
-            type: object
-          type: array
+          $ref: '#/components/schemas/Gaps'
         keys:
           items:
             type: string
@@ -5807,9 +5870,6 @@ components:
             description: One term and its key.
             type: object
           type: array
-        warning:
-          description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.
-          type: string
       type: object
     IndexStates:
       additionalProperties: false
@@ -6093,7 +6153,7 @@ components:
             type: string
           type: array
         code:
-          description: The stable code of an error. Only the /v1 paths have it.
+          description: The stable code of an error. Paths without /v1 have it only for `may_miss_writes`.
           type: string
         continuation:
           type: string
@@ -6102,6 +6162,8 @@ components:
           type: integer
         error:
           type: string
+        gaps:
+          $ref: '#/components/schemas/Gaps'
         keys:
           items:
             type: string
@@ -6110,9 +6172,6 @@ components:
           items:
             $ref: '#/components/schemas/BatchAnswer'
           type: array
-        warning:
-          description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.
-          type: string
       type: object
     Nodes:
       additionalProperties: false

@@ -30,7 +30,7 @@ info:
     docs/operate/security.md lists the role that each operation requires.
 
     Any response can have `X-Cartwheel-Warning`. This header names a probable mistake, such as an unknown query parameter or a
-    missing index, or says that a list or a backup can miss writes that only unreachable members have.
+    missing index, or says that the properties in a backup may be outdated.
     The header never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the
     metadata of a node that does not reach a majority of the members, so a client should prefer the response of another node.
 
@@ -273,7 +273,9 @@ paths:
       operationId: listKeys
       tags: [lists]
       summary: List or count the keys of a bucket.
-      description: Without the `keys` parameter, the response is an empty JSON object.
+      description: |
+        Without the `keys` parameter, the response is an empty JSON object. A list that could miss writes returns 503 unless it has
+        `partial=true`. Its code is `may_miss_writes` if half of each partition's owners can be read. The read quorums need `values=true`.
       parameters: &keyList
         - {$ref: "#/components/parameters/keys"}
         - {$ref: "#/components/parameters/prefix"}
@@ -287,6 +289,15 @@ paths:
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/inline_json"}
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses: &listAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -305,6 +316,7 @@ paths:
         - {name: prefix, in: query, required: true, description: "The start of the keys. An unescaped `+` returns 400, so encode a space as `%20`.", schema: {type: string, minLength: 1, maxLength: 4096}}
         - &dropBefore {name: before, in: query, description: Keys that were written after this time are kept. The default is the current time., schema: {type: string, format: date-time}}
         - &dropConfirm {name: confirm, in: query, required: true, description: "The name of the bucket, repeated as a confirmation.", schema: {type: string}}
+        - &dropPartial {name: partial, in: query, description: "Delete the keys that can be listed instead of failing if the list could miss writes. Such a drop ends with `partial`.", schema: {type: boolean}}
       responses:
         "200": {$ref: "#/components/responses/Drop"}
         "400": {$ref: "#/components/responses/Error"}
@@ -414,6 +426,7 @@ paths:
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/scope"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses: &bucketListAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -452,6 +465,15 @@ paths:
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/inline_json"}
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses:
         "200": {$ref: "#/components/responses/OldBucket"}
@@ -695,7 +717,7 @@ paths:
         - {$ref: "#/components/parameters/indexContinuation"}
         - {$ref: "#/components/parameters/pagination_sort"}
         - {$ref: "#/components/parameters/indexStream"}
-        - {$ref: "#/components/parameters/indexPartial"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/scope"}
         - {$ref: "#/components/parameters/indexTimeout"}
@@ -932,6 +954,7 @@ paths:
         - *dropConfirm
         - {name: prefix, in: query, description: Delete only the keys that start with this prefix., schema: {type: string, minLength: 1, maxLength: 4096}}
         - *dropBefore
+        - *dropPartial
       responses:
         "200": {$ref: "#/components/responses/Drop"}
         "400": {$ref: "#/components/responses/Error"}
@@ -1204,7 +1227,7 @@ paths:
         - {name: after, in: query, description: "The position to continue from, which is the bytes of `next` in the header of the previous page.", schema: {type: string}}
         - {name: unless, in: query, description: "A `digest` from an earlier backup. If the partition still has this digest, the page contains no objects.", schema: {type: string}}
         - {name: partial, in: query, description: Return the objects that can be read even if too few owners respond or a data loss report is unacknowledged. The header of such a page has `gaps`., schema: {type: boolean}}
-        - {name: strict, in: query, description: "Return 503 if the members that cannot be read are enough for a write quorum. Otherwise such a page has a warning, and `may_miss_writes` in its header. This parameter excludes `partial`.", schema: {type: boolean}}
+        - {name: strict, in: query, description: "If the members that cannot be read are enough for a write quorum, a page returns 503. With `strict=false` or `partial=true`, it has `may_miss_writes` in its header instead. `strict=true` excludes `partial`.", schema: {type: boolean}}
         - &onlyBucket {name: bucket, in: query, description: Back up only this bucket., schema: {type: string}}
         - &onlyType {name: type, in: query, description: The bucket type of `bucket`., schema: {type: string}}
       responses: &backup
@@ -1387,7 +1410,7 @@ components:
     indexContinuation: {name: continuation, in: query, description: The `continuation` from the previous page of a query of the same bucket and field., schema: {type: string}}
     pagination_sort: {name: pagination_sort, in: query, description: "This parameter has no effect, because results are always sorted.", schema: {type: boolean}}
     indexStream: {name: stream, in: query, description: "With `true`, the results are sent as the parts of a multipart response.", schema: {type: boolean}}
-    indexPartial: {name: partial, in: query, description: Return the results that can be read even if some partitions have too few owners. Such a response has `gaps`., schema: {type: boolean}}
+    partial: {name: partial, in: query, description: "Return the results that can be read instead of 503 if they could miss writes. Such a response has `gaps`.", schema: {type: boolean}}
     indexTimeout: {name: timeout, in: query, description: "The timeout in milliseconds. The default and the maximum are one hour, and 0 selects the default.", schema: {type: integer, minimum: 0}}
     indexCount: {name: count_terms, in: query, description: Count the values that have terms in each index., schema: {type: boolean}}
     indexStatusTimeout: {name: timeout, in: query, description: This parameter has no effect. A member that does not respond within one second is reported as unreachable., schema: {type: integer}}
@@ -1681,14 +1704,15 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Names:
       description: |
-        The names, or their count. A stream is a sequence of JSON objects, and its last object contains either no names
-        or an error.
+        The names, or their count. A stream is a sequence of JSON objects, and its last object contains no names. If a stream
+        fails, the node sends an object with an `error` and an opening brace, and closes the connection.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Names"}}}
     IndexResults:
       description: |
-        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member apart from `warning`, and
-        the last part may have a `continuation` or an `error`. A warning says if unreachable members may hide writes.
+        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member, and
+        the last parts may have `gaps` and a `continuation`. If a stream fails, the node sends a part with an `error`, and closes
+        the connection without the final boundary.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/IndexResults"}}, multipart/mixed: {}}
     IndexStates:
@@ -1731,7 +1755,7 @@ components:
               done: {type: boolean}
               partial: {type: boolean, description: "The drop has run to its end, but may have left keys or expired values, for the reason in `error`."}
               error: {type: string}
-              code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
+              code: {type: string, description: "The stable code of an error. Paths without /v1 have it only for `may_miss_writes`."}
     Properties:
       description: All properties.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
@@ -1846,9 +1870,13 @@ components:
         buckets: {type: array, items: {type: string}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
-        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
+        gaps: {$ref: "#/components/schemas/Gaps"}
         error: {type: string}
-        code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
+        code: {type: string, description: "The stable code of an error. Paths without /v1 have it only for `may_miss_writes`."}
+    Gaps:
+      type: array
+      description: Only with `partial=true`. The partitions in which the results of this page or stream may be missing or outdated.
+      items: {type: object, required: [partition, reason], additionalProperties: false, properties: {partition: {type: integer}, reason: {type: string}}}
     IndexResults:
       type: object
       additionalProperties: false
@@ -1856,12 +1884,8 @@ components:
         keys: {type: array, items: {type: string}}
         results: {type: array, items: {description: One term and its key., type: object, additionalProperties: {type: string}}}
         objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
-        gaps:
-          type: array
-          description: Only with `partial=true`. The partitions in which the results of this page may be missing or outdated.
-          items: {type: object, required: [partition, reason], additionalProperties: false, properties: {partition: {type: integer}, reason: {type: string}}}
         continuation: {type: string}
-        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
+        gaps: {$ref: "#/components/schemas/Gaps"}
         error: {type: string, description: Only in a stream.}
         code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
@@ -1903,8 +1927,9 @@ components:
         objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
-        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
+        gaps: {$ref: "#/components/schemas/Gaps"}
         error: {type: string}
+        code: {type: string, description: Only for the error `may_miss_writes`.}
     DataType: {type: string, enum: [counter, set, gset, map, hll]}
     Operation:
       description: |
