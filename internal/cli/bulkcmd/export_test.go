@@ -117,6 +117,13 @@ func TestExportWithGapsFinishes(t *testing.T) {
 				fmt.Fprint(w, plainA+plainB+endWithGaps)
 			}
 		}},
+		"the last key is read again": {"!a!", "n3 is down", func(w http.ResponseWriter, r *http.Request, name string) {
+			if name == "a" {
+				w.Header().Set("X-Riak-Vclock", "c")
+			} else if !clitest.RefuseUnlessPartial(w, r) {
+				fmt.Fprint(w, garbledA+endWithGaps)
+			}
+		}},
 		"a member fails later": {"a!b!", "unreachable members", func(w http.ResponseWriter, r *http.Request, _ string) {
 			if r.FormValue("start") == "" {
 				fmt.Fprint(w, plainA+`{"error":"n3 is down","code":"may_miss_writes"}{`)
@@ -159,6 +166,48 @@ func TestExportContinuesAfterTheTimeoutOfAList(t *testing.T) {
 		}
 	})
 	if got := clitest.Run(t, "", "export", "b", "--retry-for", "0", "--endpoint", node); got.Code != 0 || strings.Count(got.Stdout, "\n") != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestExportFailsInsteadOfSkippingAKey(t *testing.T) {
+	for name, handle := range map[string]func(w http.ResponseWriter, r *http.Request, name string){
+		"the list makes no progress": func(w http.ResponseWriter, _ *http.Request, _ string) { fmt.Fprint(w, `{"error":"timeout"}`) },
+		"a key cannot be read again": func(w http.ResponseWriter, _ *http.Request, name string) {
+			if name == "a" {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			} else {
+				fmt.Fprint(w, garbledA+plainB+listEnd)
+			}
+		},
+		"a deletion cannot be confirmed": func(w http.ResponseWriter, r *http.Request, name string) {
+			switch {
+			case name == "a":
+				http.Error(w, "not found", http.StatusNotFound)
+			case r.FormValue("values") == "true":
+				fmt.Fprint(w, garbledA+plainB+listEnd)
+			default:
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		},
+	} {
+		got := clitest.Run(t, "", "export", "b", "--endpoint", serveExport(t, handle))
+		if got.Code != exit.Quorum || !strings.HasPrefix(got.Stdout, `{"error":`) {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// Each outage is shorter than --retry-for, but all of them together are longer.
+func TestExportRetriesWhileItAdvances(t *testing.T) {
+	failures := map[string]int{}
+	clitest.ServeBucket(t, manyKeys(30), "siblings", func(key string) string {
+		if failures[key]++; failures[key] < 6 {
+			return `{"error":"R-value unsatisfied: 1/2"}`
+		}
+		return ""
+	})
+	if got := clitest.Run(t, "", "export", "b", "--retry-for", "5s"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 30 {
 		t.Errorf("%+v", got)
 	}
 }
