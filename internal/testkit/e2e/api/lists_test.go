@@ -17,8 +17,8 @@ import (
 )
 
 // The test kills nodes in the middle of key streams that are much longer than all buffers. If other
-// owners have the remaining keys, the stream is complete. If no owner has them, the stream ends
-// with an error that names the partitions. If the coordinator is killed, the stream breaks off. A
+// owners have the remaining keys, the stream is complete. If no owner has them, the stream breaks
+// off after an error that names the partitions. It also breaks off if the coordinator is killed. A
 // stream must never look complete when it is not.
 func TestKeyStreamsAreNeverSilentlyTruncated(t *testing.T) {
 	t.Parallel()
@@ -37,7 +37,8 @@ func TestKeyStreamsAreNeverSilentlyTruncated(t *testing.T) {
 		}
 	}
 	names, failure, err := unreplicated.readAll()
-	if err != nil || !strings.Contains(failure, "cannot be listed completely") || !strings.Contains(failure, "n2") || len(names) >= len(unreplicatedKeys) {
+	namesTheCause := strings.Contains(failure, "cannot be listed completely") && strings.Contains(failure, "n2")
+	if !errors.Is(err, io.ErrUnexpectedEOF) || !namesTheCause || len(names) >= len(unreplicatedKeys) {
 		t.Errorf("without the only owner of some keys: %d keys of %d, error %q, %v", len(names), len(unreplicatedKeys), failure, err)
 	}
 
