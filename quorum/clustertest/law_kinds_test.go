@@ -255,7 +255,12 @@ func export(x *trial) state {
 			Client: c, Bucket: x.clientBucket(), Out: recordfile.NewWriter(&file),
 			List: client.ListOptions{Prefix: x.key.Key}, Read: client.GetOptions{Quorum: q},
 		}
-		return exporter.Run(context.Background())
+
+		err := exporter.Run(context.Background())
+		if errors.Is(err, bulk.ErrExportHasGaps) { // Such an export must still have the writes of the nodes that respond.
+			return nil
+		}
+		return err
 	})
 	return x.stateIn(file.String())
 }

@@ -173,7 +173,7 @@ func (x *trial) withClient(call func(*client.Client, client.Quorum) error) {
 	}
 
 	err = call(c, q)
-	if _, missedQuorum := errors.AsType[*client.QuorumError](err); missedQuorum {
+	if errors.As(err, new(*client.QuorumError)) || errors.As(err, new(*client.ListError)) {
 		err = fmt.Errorf("%w: %w", errNoPromise, err)
 	}
 	x.fail(err)
