@@ -14,7 +14,7 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// BenchmarkExport measures the command's work for a list of 20,000 values of 100 bytes, which a stub sends.
+// BenchmarkExport measures the command's work for a list of 20,000 JSON values of 100 bytes, which a stub sends.
 func BenchmarkExport(b *testing.B) {
 	const chunks, keysPerChunk = 100, 200
 
@@ -24,7 +24,7 @@ func BenchmarkExport(b *testing.B) {
 		for i := range keysPerChunk {
 			n := chunk*keysPerChunk + i
 			objects = append(objects, fmt.Sprintf(`{"key":"user%%3A%016d","status":200,"context":"%056[1]d","etag":"\"%014[1]d\"","vtag":"%014[1]d",`+
-				`"last_modified":"Fri, 08 Jan 2027 14:05:%02[2]d GMT","content_type":"text/plain; charset=utf-8","value":"%0100[1]d"}`, n, n%60))
+				`"last_modified":"Fri, 08 Jan 2027 14:05:%02[2]d GMT","content_type":"application/json","value":"{\"n\":%[1]d,\"v\":1,\"text\":\"%073[1]d\"}"}`, n, n%60))
 		}
 		fmt.Fprintf(&list, `{"objects":[%s]}`, strings.Join(objects, ","))
 	}
