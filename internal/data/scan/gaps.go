@@ -23,7 +23,7 @@ func (r *run) checkGaps(partitions []uint16) (*cluster.View, error) {
 
 	gaps := coverage.Gaps{}
 	for _, p := range partitions {
-		for i := range r.readSets[p] {
+		for i := range slices.Backward(r.readSets[p]) { // A gap names the highest n_val that it concerns.
 			r.excludeDownOwners(v, p, i)
 			if gap, hasGap := r.findGap(p, r.readSets[p][i], r.nVals[i]); hasGap {
 				gaps.Add(p, r.nameNVal(gap, r.nVals[i]))

@@ -146,9 +146,10 @@ func (c *Coordinator) newRun(ctx context.Context, v *cluster.View, s selection, 
 		r.assigned[p] = firstOwners[i : i : i+1]
 	}
 
-	// Each member that a query reads scans the whole range of its index, and a message costs as much as a short list.
+	// Each member that a query reads scans the whole range of its index. A message costs as much as a
+	// short list, and sending a value costs more than reading it.
 	isProbablyShort := s.Limit <= shortListNames && (s.Limit > 0 || s.Prefix != "")
-	r.prefersFewMembers = s.mode == indexHits || isProbablyShort
+	r.prefersFewMembers = s.mode == indexHits || isProbablyShort || s.mode.hasValues()
 	r.turn = int(c.reads.Add(1) % 1024)
 
 	r.buffer.Store(int64(c.cfg.BufferBytes))
