@@ -57,7 +57,8 @@ type batch struct {
 	sync           bool           // whether an operation requires a sync even with Durability OS
 	err            error          // cause of failure; if set, the outcome of every operation is unknown
 
-	disk        engine.DiskState // measured when the batch was opened
+	disk        engine.DiskState // measured when the batch was opened, or when the mode last changed
+	spaceMode   *spaceMode       // the store's mode before that measurement
 	valueBudget int64            // limit up to which bytes may grow without using the reserve
 	readOnly    bool             // whether the batch accepts only operations that may use the reserve
 	indexer     Indexer          // set only if the disk is so full that index entries must be counted
@@ -91,10 +92,8 @@ func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
 	// After an error here, the batch only collects operations in order to fail them with that
 	// error.
 	if b.err = s.queue.failureErr(); b.err == nil {
-		b.disk, b.err = s.db.AwaitMeasurement()
+		s.measureSpace(b)
 	}
-	b.valueBudget, b.readOnly = b.disk.BudgetFor(engine.ClassValue)-b.previousBytes, s.space.lowSpace.Load() != nil
-	b.indexer = s.derived.IndexerToCount(b.valueBudget)
 	return b
 }
 

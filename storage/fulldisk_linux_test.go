@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
@@ -155,15 +154,7 @@ func fillAsChild(t *testing.T, dir string) {
 				return err == nil
 			})
 		}
-
-		// The compactions that free the space also take some for a while.
-		lastShortage := time.Now()
-		await(t, "the space to come back and stay", func() bool {
-			if s.Stats().FreeBytes <= fullDiskBytes*3/4 || s.Fenced() != nil {
-				lastShortage = time.Now()
-			}
-			return time.Since(lastShortage) > 2*time.Second
-		})
+		await(t, "the space to come back", func() bool { return s.Stats().FreeBytes > fullDiskBytes*3/4 && s.Fenced() == nil })
 		names, refusal = writeUntilRefused(s, "second")
 	}
 	for _, name := range names {

@@ -13,7 +13,7 @@ import (
 // space. The store then accepts only operations that help to free space, and it leaves the mode by itself.
 // LowOnSpace returns nil if the store has failed or hangs, because it then accepts no operations.
 func (s *Store) LowOnSpace() error {
-	if err := s.space.lowSpace.Load(); err != nil && s.Failed() == nil && s.Hung() == nil {
+	if err := s.space.mode.Load().shortage(); err != nil && s.Failed() == nil && s.Hung() == nil {
 		return err
 	}
 	return nil
@@ -26,33 +26,61 @@ func (s *Store) BallastBytes() int64 {
 
 // spaceGate decides which operations the disk has space for.
 type spaceGate struct {
-	db       *engine.Engine
-	lowSpace atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
+	db   *engine.Engine
+	mode atomic.Pointer[spaceMode] // nil until the disk first fills up
+}
+
+// A spaceMode is the result of a decision about read-only mode. The monitor and the committer both
+// measure the disk, and either can be delayed. A measurement may therefore replace only the mode that
+// was current before that measurement began.
+type spaceMode struct {
+	err *ReadOnlyError // set if the store is in read-only mode for lack of space
+}
+
+func (m *spaceMode) shortage() *ReadOnlyError {
+	if m == nil {
+		return nil
+	}
+	return m.err
 }
 
 // updateReadOnlyMode measures the free space, and enters or leaves read-only mode accordingly.
 func (g *spaceGate) updateReadOnlyMode() error {
+	mode := g.mode.Load()
+	wasReadOnly := mode.shortage() != nil
+
 	d, err := g.db.MeasureDisk()
 	switch {
 	case err != nil:
 		return err
-	case d.LowOnSpace(g.lowSpace.Load() != nil):
-		g.enterReadOnly(d)
-	case g.lowSpace.Swap(nil) != nil:
+	case d.LowOnSpace(wasReadOnly):
+		g.enterReadOnly(mode, d)
+	case wasReadOnly && g.mode.CompareAndSwap(mode, &spaceMode{}):
 		g.db.Log.Info("disk space is available again: the node accepts writes", "free_bytes", d.Free)
 	}
 	return nil
 }
 
-// enterReadOnly switches to read-only mode, or updates the figures in its error.
-func (g *spaceGate) enterReadOnly(d engine.DiskState) {
+// measureSpace measures the free space, which determines the operations that b accepts.
+func (s *Store) measureSpace(b *batch) {
+	b.spaceMode = s.space.mode.Load()
+	b.readOnly = b.spaceMode.shortage() != nil
+
+	b.disk, b.err = s.db.AwaitMeasurement()
+	b.valueBudget = b.disk.BudgetFor(engine.ClassValue) - b.previousBytes
+	b.indexer = s.derived.IndexerToCount(b.valueBudget)
+}
+
+// enterReadOnly switches to read-only mode, or updates the figures in its error. It does nothing if
+// before, the mode before d was measured, is no longer current.
+func (g *spaceGate) enterReadOnly(before *spaceMode, d engine.DiskState) {
 	state, tooFull := "full", d.FreeAfterCompactions() < engine.CompactionHeadroom(d.Data, d.MemTable) || d.OutOfInodes()
 	if tooFull {
 		state = "too full even for deletes"
 	}
 	cause := fmt.Sprintf("the disk of %s is %s (%s)", g.db.Dir, state, describeShortage(d))
 	err := &ReadOnlyError{Cause: cause, TooFull: tooFull, err: &noSpaceError{text: cause + "; writes are refused until space is freed"}}
-	if g.lowSpace.Swap(err) == nil {
+	if g.mode.CompareAndSwap(before, &spaceMode{err}) && before.shortage() == nil {
 		g.db.Log.Warn("the disk is full: the node is in read-only mode until you "+g.remedies(d),
 			"dir", g.db.Dir, "free_bytes", d.Free, "needed_bytes", d.ResumeAt(), "shortage", describeShortage(d))
 	}
@@ -118,7 +146,7 @@ func (g *spaceGate) admitLowOnSpace(b *batch, class engine.WriteClass, size int6
 		// The free space may still be slightly above the reserve. Without read-only mode, the store
 		// would then reject writes forever and still look healthy.
 		b.readOnly = true
-		g.enterReadOnly(b.disk)
+		g.enterReadOnly(b.spaceMode, b.disk)
 	}
 	if class != engine.ClassValue && b.previousBytes+b.bytes+size <= b.disk.BudgetFor(class) {
 		return nil

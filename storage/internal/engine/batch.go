@@ -118,11 +118,9 @@ func (w *Batch) Commit() error {
 		return fmt.Errorf("add to transaction: %w", err)
 	}
 	size += int64(len(anchorKey) + lsm.EntryOverheadBytes)
-	// Count the bytes before the commit, because a failed commit may also have used the space.
-	w.e.dataBytes.Add(size)
 	at := w.e.LastCommitTS + 1
 	began := time.Now()
-	if err := w.e.Probe.Commit(txn, at); err != nil {
+	if err := w.e.addData(size, func() error { return w.e.Probe.Commit(txn, at) }); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
 	w.e.LastCommitTS = at

@@ -109,7 +109,7 @@ func (e *Engine) HasTable(id uint64) bool {
 type compactionSpace struct {
 	admitMu  sync.Mutex   // held during admission, so that two compactions do not count on the same space
 	reserved atomic.Int64 // bytes that the compactions may still write
-	written  atomic.Int64 // bytes that the compactions have written, minus those that they have deleted
+	written  atomic.Int64 // bytes that the compactions have written, as far as deleting their input will still free them
 	vetoed   atomic.Bool  // whether a compaction was rejected for lack of space since this flag was cleared
 }
 
@@ -131,18 +131,28 @@ func (b badgerEvents) StartCompaction(input int64) (grew func(int64), done func(
 		return nil, nil, false
 	}
 	c.reserved.Add(input)
-	var growth, output atomic.Int64
+
+	var mu sync.Mutex
+	var output, deleted, counted int64
 	grew = func(n int64) {
-		growth.Add(n)
-		c.written.Add(n)
+		mu.Lock()
+		defer mu.Unlock()
+
 		if n > 0 {
-			output.Add(n)
+			output += n
 			c.reserved.Add(-n)
+		} else {
+			deleted -= n
 		}
+
+		// The output can be far smaller than the input, and space that is already free must count as free.
+		stillFreed := min(output, input-deleted)
+		c.written.Add(stillFreed - counted)
+		counted = stillFreed
 	}
 	done = func() {
-		c.written.Add(-growth.Load())
-		c.reserved.Add(output.Load() - input)
+		c.written.Add(-counted)
+		c.reserved.Add(output - input)
 	}
 	return grew, done, true
 }

@@ -86,3 +86,53 @@ func TestLoggedCommitErrorIsNotReportedAgain(t *testing.T) {
 		t.Errorf("Close would take this error for a failed flush: %v", <-e.Failures)
 	}
 }
+
+// A compaction of deleted records writes far less than it reads. Each old table is announced before it is deleted.
+func TestCompactionThatFreesSpaceDoesNotMakeTheDiskLookFuller(t *testing.T) {
+	const before, table, tables = 50 * mib, 4 * mib, 10
+	e := newUnopened()
+	free := int64(before)
+	e.FreeBytes = func(string) (int64, error) { return free, nil }
+	expectFigure := func() {
+		t.Helper()
+		d, err := e.MeasureDisk()
+		got := d.FreeAfterCompactions()
+		if err != nil || got < max(before, free) || got > before+(tables-1)*table {
+			t.Errorf("%s are free, and %s will be free (error: %v)", Megabytes(free), Megabytes(got), err)
+		}
+	}
+
+	grew, done, ok := badgerEvents{e: e}.StartCompaction(tables * table)
+	if !ok {
+		t.Fatal("the compaction was vetoed")
+	}
+	free -= table
+	grew(table)
+	expectFigure()
+
+	for range tables {
+		grew(-table)
+		expectFigure()
+		free += table
+		expectFigure()
+	}
+
+	done()
+	expectFigure()
+}
+
+// A compaction that fails has deleted its output instead of its input.
+func TestFailedCompactionLeavesNoCredit(t *testing.T) {
+	e := newUnopened()
+	e.FreeBytes = func(string) (int64, error) { return 50 * mib, nil }
+	grew, done, ok := badgerEvents{e: e}.StartCompaction(40 * mib)
+	if !ok {
+		t.Fatal("the compaction was vetoed")
+	}
+
+	grew(30 * mib)
+	done()
+	if d, err := e.MeasureDisk(); err != nil || d.reserved != 0 || d.compacted != 0 {
+		t.Errorf("the state after the compaction is %+v (error: %v)", d, err)
+	}
+}

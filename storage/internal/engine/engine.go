@@ -97,6 +97,7 @@ type Engine struct {
 	wals          *disk.LogWatch
 	makeVisible   func()       // shows the last commit to readers; a field, so that commits do not allocate it
 	dataBytes     atomic.Int64 // size of the tables and memtables at the last measurement, plus the bytes written since
+	arrivingBytes atomic.Int64 // the part of dataBytes that Badger may not report yet
 	memTables     memTableSizes
 	compactions   compactionSpace
 	compactionSem chan struct{} // serializes manual compactions, because Badger keeps only one pending request

@@ -266,9 +266,12 @@ func (in *Ingestion) Install(w *Batch) error {
 
 	// Unlike the output of a compaction, the new entries replace nothing that will be deleted.
 	in.grew(-in.bytes)
-	in.e.dataBytes.Add(in.bytes)
 
-	table, err := in.tables.Install(salvage.CommitNote(in.e.LastCommitTS))
+	var table uint64
+	err := in.e.addData(in.bytes, func() (err error) {
+		table, err = in.tables.Install(salvage.CommitNote(in.e.LastCommitTS))
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("install a table of copied records: %w", err)
 	}

@@ -98,7 +98,7 @@ func MinFreeFor(class WriteClass, data, memTable int64) int64 {
 type DiskState struct {
 	Free int64 // as the file system reports it
 	Data int64 // size of the tables and memtables
-	// Running compactions have added compacted bytes to the disk so far, and may add up to reserved bytes more.
+	// Running compactions have added compacted bytes that they will free again, and may add up to reserved bytes more.
 	compacted, reserved int64
 
 	MemTable int64 // Config.MemTableBytes

@@ -82,9 +82,10 @@ func (e *Engine) MeasureTables() {
 	// Data moves from commits to memtables to tables. Reading in the same order may count a memtable twice,
 	// but misses none.
 	estimate := e.dataBytes.Load()
+	arriving := e.arrivingBytes.Load()
 	var unflushed, tables int64
 	if e.patched != nil {
-		unflushed = e.patched.MemTableBytes()
+		unflushed = arriving + e.patched.MemTableBytes()
 	}
 	for _, level := range e.db.Levels() {
 		tables += level.Size
@@ -97,6 +98,16 @@ func (e *Engine) MeasureTables() {
 	}
 	e.TableBytes.Store(tables)
 	e.dataBytes.Add(tables + unflushed - estimate)
+}
+
+// addData runs write, which adds n bytes to the database. The bytes count from the start, even if
+// MeasureTables runs meanwhile, and also after an error, because a failed write may have used the space.
+func (e *Engine) addData(n int64, write func() error) error {
+	e.arrivingBytes.Add(n)
+	defer e.arrivingBytes.Add(-n)
+
+	e.dataBytes.Add(n)
+	return write()
 }
 
 // ensureFree calls Config.ReleaseSpace if fewer than need bytes are free, and returns the resulting
