@@ -50,10 +50,18 @@ func (c *comparison) lacksManyKeys() bool {
 // startGathering makes the repair gather the objects of missing keys, if that is worth it. The
 // following differences must come in ascending order of name, and storeGathered must end them.
 func (r *treeRepair) startGathering() {
-	store, ok := r.session.manager.cfg.Store.(IngestStore)
-	if ok && r.c.lacksManyKeys() && store.CanIngest() {
-		r.gathered.store = store
+	if r.c.lacksManyKeys() {
+		r.gathered.store = r.ingestStore()
 	}
+}
+
+// ingestStore returns the node's store if it can ingest now, and otherwise nil.
+func (r *treeRepair) ingestStore() IngestStore {
+	store, ok := r.session.manager.cfg.Store.(IngestStore)
+	if !ok || !store.CanIngest() {
+		return nil
+	}
+	return store
 }
 
 // wants reports whether the peer's object of a difference should be gathered instead of merged.

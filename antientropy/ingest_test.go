@@ -21,9 +21,11 @@ type ingestingStore struct {
 	t     *testing.T
 	err   error
 	sizes []int // the number of items in each call
+
+	cannotIngest bool
 }
 
-func (s *ingestingStore) CanIngest() bool { return true }
+func (s *ingestingStore) CanIngest() bool { return !s.cannotIngest }
 
 func (s *ingestingStore) Ingest(_ context.Context, items []cluster.Item) (rest []cluster.Item, _ error) {
 	s.sizes = append(s.sizes, len(items))
@@ -113,6 +115,36 @@ func TestManyMissingKeysAreIngested(t *testing.T) {
 			sizes := p.store.sizes
 			if (len(sizes) > 0) != wantsIngest || wantsIngest && (sizes[0] < 400 || slices.Max(sizes) > 750) {
 				t.Errorf("%d%%: the store ingested groups of %v", percent, sizes)
+			}
+		})
+	}
+}
+
+// In a young cluster, the histories name every key, and the clients' writes reach a new owner before its copy.
+func TestHistoriesYieldOnlyToTheCopyOfAPartition(t *testing.T) {
+	for _, test := range []struct {
+		percent                   int
+		cannotIngest, wantsIngest bool
+	}{{percent: 1, wantsIngest: true}, {percent: 60}, {percent: 1, cannotIngest: true}} {
+		percent, wantsIngest := test.percent, test.wantsIngest
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 2, 1)
+			lacking, full := c.nodes[1], c.nodes[0]
+			c.buildTrees()
+			for i := range copiedKeys {
+				full.store.put(nameOf("b", i), "v")
+				if i%100 < percent {
+					full.copyKeyTo(lacking, nameOf("b", i))
+				}
+			}
+
+			store := &ingestingStore{fakeStore: lacking.store, t: t, cannotIngest: test.cannotIngest}
+			lacking.manager().cfg.Store = store
+
+			scans, _ := countReadsOfSession(t, lacking, full)
+			hasIngested := slices.Equal(store.sizes, []int{copiedKeys * (100 - percent) / 100})
+			if hasIngested != wantsIngest || (scans > 0) != wantsIngest || c.countDivergent() != 0 {
+				t.Errorf("%+v: %d scans ingested groups of %v, and %d keys differ", test, scans, store.sizes, c.countDivergent())
 			}
 		})
 	}
