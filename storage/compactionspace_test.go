@@ -21,6 +21,7 @@ type badgerEvents interface {
 	StartCompaction(input int64) (grew func(int64), done func(), ok bool)
 	CorruptBlock(table uint64, block int, from, to []byte, cause error)
 	DiskFull(error) bool
+	EndsTable(previous, next []byte, tableBytes, levelBytes int64) bool
 	WriteBackTable(*os.File, int64) error
 }
 

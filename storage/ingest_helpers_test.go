@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -84,6 +85,8 @@ func compactEverything(t *testing.T, s *Store) {
 // expectNothingHeld checks that no ingestion has left a snapshot or a table file behind.
 func expectNothingHeld(t *testing.T, s *Store) {
 	t.Helper()
+	synctest.Wait() // The ingestion may have started a flush.
+
 	if n := snapshotsInUse(s); n != 0 {
 		t.Errorf("%d snapshots are still in use", n)
 	}
@@ -128,6 +131,22 @@ func (h tableWriteHook) WriteBackTable(f *os.File, _ int64) error { return h.wri
 
 func onTableWrite(written func(*os.File) error) func(*badger.Options) {
 	return func(o *badger.Options) { o.Logger = tableWriteHook{o.Logger.(badgerEvents), written} }
+}
+
+type noBoundaries struct{ badgerEvents }
+
+func (noBoundaries) EndsTable(_, _ []byte, _, _ int64) bool { return false }
+
+// withWideTables lets tables span partitions, as those of small partitions and of earlier releases do.
+func withWideTables(h hooks) hooks {
+	adjust := h.Options
+	h.Options = func(o *badger.Options) {
+		o.Logger = noBoundaries{o.Logger.(badgerEvents)}
+		if adjust != nil {
+			adjust(o)
+		}
+	}
+	return h
 }
 
 func mergedObject(a, b vclock.Object) vclock.Object {

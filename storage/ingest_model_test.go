@@ -33,7 +33,7 @@ type ingestModel struct {
 
 func TestIngestingEqualsMerging(t *testing.T) {
 	seed := longtest.Seed(t)
-	for i, history := range longtest.SampleOf([]string{"dropped partition"}, "empty", "other partitions") {
+	for i, history := range longtest.SampleOf([]string{"dropped partition"}, "empty", "other partitions", "wide tables") {
 		t.Run(history, func(t *testing.T) {
 			ingestTest(t, func(t *testing.T) {
 				playIngestions(t, history, rand.New(rand.NewPCG(seed, uint64(i))))
@@ -57,6 +57,9 @@ func playIngestions(t *testing.T, history string, random *rand.Rand) {
 	h.Read = m.reserved.fire
 	h.hasColdReads = random.IntN(2) == 0
 	h.Options = func(o *badger.Options) { o.BaseLevelSize = 4 << 10 } // The data then fills two levels.
+	if history == "wide tables" {
+		h = withWideTables(h)
+	}
 	m.s = maintainDerived(t, mustOpenHooked(t, cfg, h))
 	m.prepare(history)
 
@@ -93,7 +96,7 @@ func (m *ingestModel) prepare(history string) {
 	for i := range modelKeys {
 		m.merge(Key{Partition: copiedPartition - 1, Name: fmt.Sprint("before", i)}, m.newObject())
 		m.merge(Key{Partition: copiedPartition + 1, Name: fmt.Sprint("after", i)}, m.newObject())
-		if history == "dropped partition" {
+		if history != "other partitions" {
 			m.merge(key(copyName(i)), m.newObject())
 		}
 	}

@@ -192,7 +192,7 @@ func TestRecordThatIsDroppedDuringAnIngestionStaysDropped(t *testing.T) {
 // The entries on both sides of the copies get tables of their own.
 func TestIngestLeavesAGapForTheNextCopies(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
-		s := mustOpen(t, ingestConfig(t.TempDir()))
+		s := mustOpenHooked(t, ingestConfig(t.TempDir()), withWideTables(defaultHooks()))
 		mustPut(t, s, Key{Partition: copiedPartition + 1, Name: "k"}, blindWrite("v"))
 		compactEverything(t, s)
 
@@ -416,7 +416,7 @@ func TestCloseWaitsForAnIngestion(t *testing.T) {
 // A corrupt block may hold a newer record or a delete marker of any key in its range.
 func TestIngestStopsAtACorruptBlock(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
-		s := mustOpen(t, ingestConfig(t.TempDir()))
+		s := mustOpenHooked(t, ingestConfig(t.TempDir()), withWideTables(defaultHooks()))
 		mustPut(t, s, Key{Partition: copiedPartition + 1, Name: "k"}, blindWrite("precious"))
 		compactEverything(t, s)
 		path := tablePath(s.cfg.Dir, tableIDs(t, s.cfg.Dir)[0])

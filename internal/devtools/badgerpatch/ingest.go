@@ -24,6 +24,37 @@ var ingestPatches = []patch{{
 		{"levels.go", "\t// Check overlap of the top level with the levels which are not being\n",
 			"\tdiscardTs := s.kv.orc.discardAtOrBelow()\n\n\t// Check overlap of the top level with the levels which are not being\n"},
 	},
+}, {
+	name: "table-boundaries",
+	reason: "A compaction ends a table only when it is full, so the tables of the last level span several partitions. A copied " +
+		"partition then rewrites its neighbours (storage/internal/engine/boundaries.go).",
+	tests: []string{"TestIngestRewritesNoOtherPartition"},
+	edits: []edit{
+		{"levels.go", "\taddKeys := func(builder *table.Builder) {\n", `	store, choosesBoundaries := s.kv.opt.Logger.(interface {
+		EndsTable(previous, next []byte, tableBytes, levelBytes int64) bool
+	})
+	choosesBoundaries = choosesBoundaries && cd.nextLevel.isLastLevel()
+	levelBytes := cd.nextLevel.getTotalSize()
+	var outputBytes int64
+
+	addKeys := func(builder *table.Builder) {
+		var tableBytes int64
+`},
+		{"levels.go", "\t\t\t\tif builder.ReachedCapacity() {\n", `				if choosesBoundaries && tableBytes > 0 &&
+					store.EndsTable(y.ParseKey(lastKey), y.ParseKey(it.Key()), tableBytes, max(levelBytes, outputBytes)) {
+					break
+				}
+				if builder.ReachedCapacity() {
+`},
+		{"levels.go", "\t\t\tnumKeys++\n", `			numKeys++
+			entryBytes := int64(len(it.Key()) + len(vs.Value))
+			tableBytes += entryBytes
+			outputBytes += entryBytes
+`},
+
+		// The tables become smaller, and each would clear 3 MiB for its index. The buffer grows if needed.
+		{"table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(len(bloom) + 128*len(b.blockList))"},
+	},
 }}
 
 // ingestionSource implements lsm.Ingestion.
@@ -31,6 +62,7 @@ const ingestionSource = `// An Ingestion is a compaction of the last level whose
 type Ingestion = interface {
 	OverlapBytes() int64
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
+	FreedBytes() int64
 	Install(note []byte) (table uint64, err error)
 	Close() error
 }
@@ -40,6 +72,7 @@ type ingestion struct {
 	cd       compactDef
 	built    []*table.Table // each has one reference that Close releases
 	replaced []*table.Table // likewise
+	freed    int64
 }
 
 // FlushedVersion returns the highest version in the tables, or 0 if there are none.
@@ -123,6 +156,11 @@ func (in *ingestion) Write(keys, values [][]byte, version uint64, grew func(int6
 		return false, nil
 	}
 
+	in.freed = in.OverlapBytes() + top.Size()
+	for _, t := range in.built {
+		in.freed -= t.Size()
+	}
+
 	if store, ok := db.opt.Logger.(interface{ QuarantineTable(id uint64) }); ok && err == nil {
 		for _, t := range cd.bot {
 			if t.HasSkippedBlock.Load() {
@@ -132,6 +170,8 @@ func (in *ingestion) Write(keys, values [][]byte, version uint64, grew func(int6
 	}
 	return true, err
 }
+
+func (in *ingestion) FreedBytes() int64 { return max(0, in.freed) }
 
 func (in *ingestion) Install(note []byte) (table uint64, err error) {
 	s := in.s

@@ -43,6 +43,16 @@ func RecordKey(k Key) []byte {
 	return RecordKeyspace.AppendKey(make([]byte, 0, KeyBytes(k)), k)
 }
 
+// RecordPartitionPrefix returns the start of a database key that all local records of its partition share.
+// It returns nil for the key of any other entry.
+func RecordPartitionPrefix(key []byte) []byte {
+	prefixBytes := KeyBytes(Key{})
+	if len(key) < prefixBytes || key[0] != RecordKeyspace.Prefix {
+		return nil
+	}
+	return key[:prefixBytes]
+}
+
 // ChunkKey returns the database key of one chunk of k's record.
 func ChunkKey(k Key, generation uint64, index uint32) []byte {
 	b := ChunkKeyspace.AppendKey(make([]byte, 0, KeyBytes(k)+ChunkKeyspace.SuffixBytes), k)

@@ -35,7 +35,7 @@ var (
 type Config struct {
 	Dir, Owner                         string
 	MemTableBytes, MinFreeBytes        int64
-	LargeMemTableBytes                 int64
+	LargeMemTableBytes, MinIngestBytes int64
 	Fsync, CompactsEarly, MayHaveBlobs bool
 	DiskThreads                        int
 	CommitTimeout                      time.Duration

@@ -180,6 +180,7 @@ func (in *Ingestion) chooseVersion(db lsm.IngestingDB) (uint64, error) {
 	for i, marker := range markerVersions {
 		if marker >= version {
 			in.IsLeftOut[i] = true
+			in.e.patched.FlushSoon() // The memtable may have the markers of many more keys that will be copied.
 		}
 	}
 	return version, nil
@@ -250,7 +251,7 @@ func (in *Ingestion) HiddenKeys() (hidden []int, err error) {
 //
 // The entries appear in every snapshot that has not created its iterator yet, even in an older one.
 //
-// Install adds an entry to w, which the caller must commit. That entry reveals a MANIFEST from before the ingestion.
+// Install adds entries to w, which the caller must commit. One of them reveals a MANIFEST from before the ingestion.
 func (in *Ingestion) Install(w *Batch) error {
 	in.turn <- struct{}{}
 	defer func() { <-in.turn }()
@@ -274,6 +275,10 @@ func (in *Ingestion) Install(w *Batch) error {
 	})
 	if err != nil {
 		return fmt.Errorf("install a table of copied records: %w", err)
+	}
+
+	if err := w.forgetFreedBytes(in.tables.FreedBytes()); err != nil {
+		return err
 	}
 	return w.PutMetadata(salvage.IngestedTableKey, table)
 }

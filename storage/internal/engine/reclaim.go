@@ -57,6 +57,19 @@ func (w *Batch) AddObsoleteBytes(n int64) error {
 	return nil
 }
 
+// forgetFreedBytes lowers the counters by n bytes of dropped records that an ingestion has removed
+// from the tables. Otherwise a round would rewrite all tables for space that is already free.
+func (w *Batch) forgetFreedBytes(n int64) error {
+	if w.e.Reclaiming.Load() { // The round will subtract those bytes at its end.
+		return nil
+	}
+
+	if err := w.AddObsoleteBytes(-min(n, w.e.ObsoleteBytes.Load())); err != nil {
+		return err
+	}
+	return w.AddDeletedBytes(-min(n, w.e.DeletedBytes.Load()))
+}
+
 // LoadCounters initializes the counters from the database. If the entry for the obsolete bytes is
 // corrupt, or an older version did not write it, all tables count as obsolete, and that value is
 // stored through w.
@@ -97,6 +110,9 @@ func (e *Engine) RunReclaimer() {
 		deleted, stale, tables := e.DeletedBytes.Load(), e.ObsoleteBytes.Load(), e.TableBytes.Load()
 		if quiet++; stale-obsoleteBefore > ObsoleteStep {
 			quiet = 0
+		}
+		if deleted < deletedBefore { // Ingestions are replacing dropped records, and may free the rest too.
+			continue
 		}
 		if needsReclaim(deleted, deletedBefore, tables, e.MemTableBytes) ||
 			quiet >= quietIntervals && stale >= max(2*mib, tables/obsoleteDivisor) {

@@ -18,6 +18,8 @@ type Ingestion = interface {
 	// calls grew as a compaction does. If an existing table is not readable, it writes nothing.
 	// The caller must sync the directory before Install.
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
+	// FreedBytes returns the size of the old versions that Write has left out of the rewritten tables.
+	FreedBytes() int64
 	// Install adds the tables to the MANIFEST, and then shows them to readers. It returns the id of one of them.
 	// note is an encoded protobuf field, which the MANIFEST stores with that table.
 	Install(note []byte) (table uint64, err error)

@@ -92,7 +92,7 @@ func NewLimits(memTableBytes int64) Limits {
 }
 
 // TableBytes returns the target size of a table in the base level. Small tables are expensive,
-// because Badger allocates 3 MiB to build the index of any table. Large tables need more memory,
+// because each costs a file and its syncs. Large tables need more memory,
 // and more disk space during compactions.
 func TableBytes(memTableBytes int64) int64 { return max(minTableBytes, memTableBytes/2) }
 
