@@ -41,6 +41,12 @@
 //	TMPDIR=/dev/shm CARTWHEEL_BENCH_LIMIT_SECONDS=300 go test -v -bench Replacement/light -benchtime 1x -timeout 0
 //	CARTWHEEL_BENCH_DISK=local CARTWHEEL_BENCH_VALUE_BYTES=100 go test -v -bench 'Restart|Join' -benchtime 1x -timeout 0
 //
+// BenchmarkLeave has the same settings. It waits until the disks have been quiet for MILLIS, which must
+// exceed the 20 seconds that a node may wait before it reclaims space. The saved stores have the tables of
+// the binary that loaded them, so give each BINARY its own DATA:
+//
+//	CARTWHEEL_BENCH_DISK=local CARTWHEEL_BENCH_VALUE_BYTES=100 CARTWHEEL_BENCH_MILLIS=30000 go test -v -bench Leave -benchtime 1x -timeout 0
+//
 // BenchmarkBulkJobs runs load, load --replace and backup on three nodes in TMPDIR. It then runs
 // restore --fast into a new cluster, and export and drop after a restart each, which empties the
 // record caches. It checks the result of each job. The bucket has KEYS keys with values of

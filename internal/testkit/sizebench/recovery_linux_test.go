@@ -190,6 +190,70 @@ func BenchmarkJoin(b *testing.B) {
 	report("at second %.1f, the status predicted %.0f s more, or %.2f times the real %.1f s", estimatedAt, estimate, estimate/remaining, remaining)
 }
 
+// BenchmarkLeave adds a fourth node to an idle cluster, and then lets the third node leave, so that two
+// nodes get back the partitions that they have just handed over. It measures the disk writes of the receivers.
+func BenchmarkLeave(b *testing.B) {
+	b.Run("at-once", func(b *testing.B) { measureLeave(b, false) })
+
+	// The former owners first reclaim the space of those partitions.
+	b.Run("later", func(b *testing.B) { measureLeave(b, true) })
+}
+
+func measureLeave(b *testing.B, waitsForReclaim bool) {
+	c := copySavedCluster(b)
+	c.start(b)
+	leaver := c.nodes[2]
+	keyBytes := storedBytes(b, leaver) / float64(c.keys)
+
+	api, err := client.New(client.Config{Endpoints: []string{c.nodes[0].HTTP}})
+	check(b, err)
+	defer api.Close()
+
+	join, _ := c.stageNode(b, api)
+	finishJoin := measureCopy(b, c.nodes[3:], keyBytes)
+	check(b, api.ChangeMembers(b.Context(), join))
+	awaitVerdict(b, c.nodes)
+	if waitsForReclaim {
+		awaitQuietDisk(b, c.nodes)
+	}
+	finishJoin("join")
+
+	receivers := []*e2e.Node{c.nodes[0], c.nodes[1], c.nodes[3]}
+	finishLeave := measureCopy(b, receivers, keyBytes)
+	check(b, api.ChangeMembers(b.Context(), client.MemberChange{Leave: []string{leaver.Name}}))
+	awaitVerdict(b, receivers)
+	awaitQuietDisk(b, receivers)
+	finishLeave("leave")
+}
+
+// measureCopy returns a function that reports how much the receivers have written since this call,
+// relative to the keys that they have copied.
+func measureCopy(b *testing.B, receivers []*e2e.Node, keyBytes float64) (finish func(event string)) {
+	sample := func(n *e2e.Node) (written, moved float64) {
+		return procField(b, n, "io", "write_bytes"), n.Metric(b, copiedMetric) * keyBytes
+	}
+
+	writtenBefore := make([]float64, len(receivers))
+	movedBefore := make([]float64, len(receivers))
+	for i, n := range receivers {
+		writtenBefore[i], movedBefore[i] = sample(n)
+	}
+
+	return func(event string) {
+		var allWritten, allMoved float64
+		for i, n := range receivers {
+			written, moved := sample(n)
+			written -= writtenBefore[i]
+			moved -= movedBefore[i]
+			report("in the %s, %s copied %.0f MB, and wrote %.0f MB", event, n.Name, moved/1e6, written/1e6)
+
+			allWritten += written
+			allMoved += moved
+		}
+		report("in the %s, the receivers wrote %.2f times the moved data", event, allWritten/allMoved)
+	}
+}
+
 // stageNode starts a node that waits to join. It returns the change that adds the node, and its plan.
 func (c *savedCluster) stageNode(b *testing.B, api *client.Client) (join client.MemberChange, planned plan.Plan) {
 	n := c.newNode(b, len(c.nodes), c.newDataDir(b))
