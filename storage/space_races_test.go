@@ -149,3 +149,24 @@ func TestOpenBatchAcceptsWritesOnceReadOnlyModeHasEnded(t *testing.T) {
 		f.expectEvents("minted", "changed first", "durable", "first", "changed accepted", "durable", "refused: fenced", "accepted")
 	})
 }
+
+func TestModeStaysBetweenTheReserveAndTheResumeLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk(t, 1<<40)
+		s := d.open(d.config())
+		reserve := s.Stats().FloorBytes
+
+		for _, step := range []struct {
+			aboveReserve int64
+			isReadOnly   bool
+		}{{mib / 2, false}, {-mib, true}, {mib / 2, true}, {2 * mib, false}, {mib / 2, false}} {
+			d.setFree(reserve + step.aboveReserve)
+			time.Sleep(2 * engine.MonitorInterval)
+			synctest.Wait()
+
+			if err := s.Fenced(); (err != nil) != step.isReadOnly {
+				t.Errorf("%+v: the state of the store is %v", step, err)
+			}
+		}
+	})
+}
