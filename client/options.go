@@ -103,8 +103,7 @@ type PutOptions struct {
 	// set both fields.
 	IdempotencyKey string
 	// FirstAttempt promises that RequestID or IdempotencyKey has never been sent. Without this promise,
-	// a busy linearizable key may have to report a failed condition as an unknown outcome. With it, the
-	// nodes do not store a RequestID, so they recognize only a prompt retry.
+	// a busy linearizable key may have to report a failed condition as an unknown outcome.
 	FirstAttempt bool
 }
 

@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -59,9 +60,9 @@ type Config struct {
 	// WasInterrupted reports whether this node has recently been paused or cut off, in which case
 	// writes read the other owners first. HasJustResumed says that such an interruption has ended. Neither may block, and both may be nil.
 	WasInterrupted, HasJustResumed func() bool
-	// MayHaveReaped reports whether a partition may have dropped a record that had a write at or after since, in Unix
+	// MayHaveReaped reports whether the key may have lost a record that had a write at or after since, in Unix
 	// milliseconds. It must not block, and may be nil.
-	MayHaveReaped func(partition uint16, since int64) bool
+	MayHaveReaped func(key ring.Key, partition uint16, since int64) bool
 	// HasPreviousRelease reports whether a member runs the PreviousRelease. It must not block, and may be nil.
 	HasPreviousRelease func() bool
 }
@@ -80,7 +81,7 @@ func (c Config) WithDefaults() Config {
 		c.WasInterrupted = func() bool { return false }
 	}
 	if c.MayHaveReaped == nil {
-		c.MayHaveReaped = func(uint16, int64) bool { return false }
+		c.MayHaveReaped = func(ring.Key, uint16, int64) bool { return false }
 	}
 	if c.HasPreviousRelease == nil {
 		c.HasPreviousRelease = func() bool { return false }

@@ -102,7 +102,7 @@ func (p *putOp) describeSearch() repeatSearch {
 	r, o := &p.request, *p.base
 	s := repeatSearch{
 		isUntouched:   !o.Missing() && o.LatestTime().Wall().UnixMilli() < r.Since,
-		mayHaveReaped: p.c.cfg.MayHaveReaped(p.core.route.target.Partition, r.Since),
+		mayHaveReaped: p.c.cfg.MayHaveReaped(r.Key, p.core.route.target.Partition, r.Since),
 		ownerHasDoubt: p.ownerHasDoubt,
 	}
 

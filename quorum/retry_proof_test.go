@@ -3,6 +3,8 @@ package quorum
 import (
 	"testing"
 	"time"
+
+	"cartwheel/ring"
 )
 
 func TestRepeatNeedsAProof(t *testing.T) {
@@ -61,7 +63,7 @@ func TestTimedRetryAfterReaping(t *testing.T) {
 	for name, test := range cases {
 		runWithOwners(t, name, func(t *testing.T, c *testCluster, nodes []*testNode) {
 			for _, n := range nodes {
-				n.coordinator.cfg.MayHaveReaped = func(uint16, int64) bool { return true }
+				n.coordinator.cfg.MayHaveReaped = func(ring.Key, uint16, int64) bool { return true }
 				n.coordinator.cfg.HasPreviousRelease = func() bool { return test.hasPreviousRelease }
 				if test.hasOlderValue {
 					n.seed(testKey, newObject(9, "old"))

@@ -19,7 +19,8 @@ const (
 	timedIDTagOffset = 6
 )
 
-// ClientClockMargin is how far a client's clock may be ahead of the cluster's time.
+// ClientClockMargin is how long before the time in its id a write may be stored, unless the id [RequestID.IsEarly]. One half
+// is for the client's clock, and the other half for the difference between the nodes' clocks.
 const ClientClockMargin = 2 * time.Second
 
 // TimedRequestID returns a timed id with the time t, and with the last seven bytes of random.
@@ -30,17 +31,23 @@ func TimedRequestID(t time.Time, random RequestID) RequestID {
 	return id
 }
 
-// Since returns a time, in Unix milliseconds, before which no node has received the id. The result is 0 if the id is
-// not timed, or if its time lies so far after now that the client's clock must be wrong.
-func (id RequestID) Since(now time.Time) int64 {
-	if !bytes.HasPrefix(id[timedIDTagOffset:], []byte(timedIDTag)) {
-		return 0
-	}
+// createdAt returns the time in a timed id, in Unix milliseconds.
+func (id RequestID) createdAt() (_ int64, isTimed bool) {
+	return int64(binary.BigEndian.Uint64(id[:]) >> 16), bytes.HasPrefix(id[timedIDTagOffset:], []byte(timedIDTag))
+}
 
-	createdAt := int64(binary.BigEndian.Uint64(id[:]) >> 16)
-	since := createdAt - ClientClockMargin.Milliseconds()
-	if since > now.UnixMilli() {
+// Since returns a time, in Unix milliseconds, before which only an early attempt with the id can have been stored. The
+// result is 0 if the id is not timed.
+func (id RequestID) Since(now time.Time) int64 {
+	createdAt, isTimed := id.createdAt()
+	if !isTimed {
 		return 0
 	}
-	return max(since, 1)
+	return max(min(createdAt, now.UnixMilli())-ClientClockMargin.Milliseconds(), 1)
+}
+
+// IsEarly reports whether the id comes from a clock that is so far ahead that a later attempt could not rely on Since.
+func (id RequestID) IsEarly(now time.Time) bool {
+	createdAt, isTimed := id.createdAt()
+	return isTimed && createdAt > now.Add(ClientClockMargin/2).UnixMilli()
 }

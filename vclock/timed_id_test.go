@@ -12,20 +12,22 @@ func TestOnlyATimedIDHasATime(t *testing.T) {
 	version7[6] = 0x7c
 
 	cases := map[string]struct {
-		id   RequestID
-		want int64
+		id      RequestID
+		want    int64
+		isEarly bool
 	}{
-		"a right clock":             {timed(0), now.UnixMilli() - 2000},
-		"a slow clock":              {timed(-time.Hour), now.UnixMilli() - 3_602_000},
-		"a clock without a date":    {TimedRequestID(time.UnixMilli(5), RequestID{}), 1},
-		"a clock within the margin": {timed(ClientClockMargin), now.UnixMilli()},
-		"a clock beyond the margin": {timed(ClientClockMargin + time.Millisecond), 0},
-		"a UUID of version 7":       {version7, 0},
-		"no id":                     {RequestID{}, 0},
+		"a right clock":             {id: timed(0), want: now.UnixMilli() - 2000},
+		"a slow clock":              {id: timed(-time.Hour), want: now.UnixMilli() - 3_602_000},
+		"a clock without a date":    {id: TimedRequestID(time.UnixMilli(5), RequestID{}), want: 1},
+		"a clock within the margin": {id: timed(time.Second), want: now.UnixMilli() - 2000},
+		"a clock beyond the margin": {id: timed(time.Second + time.Millisecond), want: now.UnixMilli() - 2000, isEarly: true},
+		"a UUID of version 7":       {id: version7},
+		"a random id":               {id: RequestID{0xff}},
+		"no id":                     {},
 	}
 	for name, test := range cases {
-		if got := test.id.Since(now); got != test.want {
-			t.Errorf("%s: got %d, want %d", name, got, test.want)
+		if got, isEarly := test.id.Since(now), test.id.IsEarly(now); got != test.want || isEarly != test.isEarly {
+			t.Errorf("%s: got %d and %t, want %d and %t", name, got, isEarly, test.want, test.isEarly)
 		}
 	}
 }

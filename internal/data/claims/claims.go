@@ -9,6 +9,7 @@
 package claims
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 	"time"
@@ -32,10 +33,23 @@ var namePrefix = ring.Key{Type: bucketType, Bucket: bucketName}.Name()
 func IsClaim(name string) bool { return strings.HasPrefix(name, namePrefix) }
 
 // Write identifies all attempts of one write.
-type Write [16]byte
+type Write struct {
+	Key  ring.Key // the key that it changes
+	Hash [16]byte // of that key, the kind of the write and its id
+}
 
-func (w Write) key() ring.Key {
-	return ring.Key{Type: bucketType, Bucket: bucketName, Key: string(w[:])}
+// claimKey returns the key for the claims of w. It lies in the partition of w.Key, so that a write depends on no other nodes
+// than that key's owners. The search takes about as many hashes as the ring has partitions.
+func (w Write) claimKey(partitionOf func(name string) uint16) ring.Key {
+	wanted := partitionOf(w.Key.Name())
+	name := slices.Grow(append([]byte(namePrefix), w.Hash[:]...), binary.MaxVarintLen64)
+
+	for suffix := uint64(0); ; suffix++ {
+		candidate := string(binary.AppendUvarint(name, suffix))
+		if partitionOf(candidate) == wanted {
+			return ring.Key{Type: bucketType, Bucket: bucketName, Key: candidate[len(namePrefix):]}
+		}
+	}
 }
 
 // appliedMark is the value that replaces the claims of an acknowledged write. A claim has an empty value.

@@ -44,8 +44,11 @@ func TestHistoryOf(t *testing.T) {
 
 // All releases must find the claims under the same name.
 func TestNameOfAClaim(t *testing.T) {
-	name := Write([]byte("0123456789abcdef")).key().Name()
-	if name != "\x04/ids\x02v10123456789abcdef" || !IsClaim(name) || IsClaim(ring.Key{Bucket: "v1", Key: "k"}.Name()) {
+	w := Write{Key: ring.Key{Bucket: "b", Key: "k\x07"}, Hash: [16]byte([]byte("0123456789abcdef"))}
+	lastByte := func(name string) uint16 { return uint16(name[len(name)-1]) }
+
+	name := w.claimKey(lastByte).Name()
+	if name != "\x04/ids\x02v10123456789abcdef\x07" || !IsClaim(name) || IsClaim(ring.Key{Bucket: "v1", Key: "k"}.Name()) {
 		t.Errorf("the name is %q", name)
 	}
 }

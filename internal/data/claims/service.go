@@ -30,6 +30,7 @@ type Coordinator interface {
 // Config holds the dependencies of a [Service].
 type Config struct {
 	Coordinator Coordinator
+	View        func() *cluster.View
 	Properties  func() *props.Set
 	Clock       cluster.Clock
 	Go          func(task func()) // starts a task, for which the service waits
@@ -72,17 +73,33 @@ type Claim struct {
 // The two run in parallel, so concurrent attempts can miss each other. However, an attempt that starts after another one may
 // have written always finds that one's claim.
 func (s *Service) Start(ctx context.Context, w Write, options quorum.Options) *Claim {
-	bucket := s.cfg.Properties().Bucket(bucketType, bucketName)
-	c := &Claim{service: s, put: quorum.PutRequest{
-		Key: w.key(), RequestID: vclock.NewRequestID(), Attempt: 1, Expiry: s.expiry(), ReturnBody: true,
-		Options: optionsFor(options, bucket.NVal, bucket.PerZone),
-	}}
+	c := s.Find(ctx, w, options)
+	if c.putErr != nil {
+		return c
+	}
 
-	c.calls.Add(2)
+	c.calls.Add(1)
 	s.cfg.Go(func() {
 		defer c.calls.Done()
 		c.stored, c.putErr = s.cfg.Coordinator.Put(ctx, c.put)
 	})
+	return c
+}
+
+// Find is like Start, but stores nothing. Call only Wait on its result.
+func (s *Service) Find(ctx context.Context, w Write, options quorum.Options) *Claim {
+	view := s.cfg.View()
+	if view == nil {
+		return &Claim{service: s, putErr: quorum.ErrNotReady}
+	}
+
+	bucket := s.cfg.Properties().Bucket(bucketType, bucketName)
+	c := &Claim{service: s, put: quorum.PutRequest{
+		Key: w.claimKey(view.Ring.Partition), RequestID: vclock.NewRequestID(), Attempt: 1, Expiry: s.expiry(), ReturnBody: true,
+		Options: optionsFor(options, bucket.NVal, bucket.PerZone),
+	}}
+
+	c.calls.Add(1)
 	s.cfg.Go(func() {
 		defer c.calls.Done()
 		c.read, c.readErr = s.cfg.Coordinator.Get(ctx, quorum.GetRequest{Key: c.put.Key, Options: c.put.Options, IsTiny: true})
@@ -107,8 +124,12 @@ func optionsFor(write quorum.Options, nVal int, isPerZone bool) quorum.Options {
 	return o
 }
 
-// ErrTooManyAttempts means that the write has as many claims as a key can have siblings.
-var ErrTooManyAttempts = errors.New("claims: too many attempts of the write have an unknown outcome")
+var (
+	// ErrTooManyAttempts means that the write has as many claims as a key can have siblings.
+	ErrTooManyAttempts = errors.New("claims: too many attempts of the write have an unknown outcome")
+	// ErrTooManyIDs means that a [LimitedStore] has refused the claim.
+	ErrTooManyIDs = errors.New("claims: an owner has reached its limit of stored ids")
+)
 
 // Wait returns the history of the write. After an error, the attempt must not write. Wait may be called more than once.
 func (c *Claim) Wait() (History, error) {
@@ -119,13 +140,21 @@ func (c *Claim) Wait() (History, error) {
 		return history, nil // The attempt will not be applied, so it needs no claim.
 	}
 
-	if refusal, isRefused := errors.AsType[*quorum.RefusedError](c.putErr); isRefused && refusal.Reason == quorum.TooManySiblings {
-		return History{}, ErrTooManyAttempts
+	if refusal, isRefused := errors.AsType[*quorum.RefusedError](c.putErr); isRefused {
+		switch refusal.Reason {
+		case quorum.TooManySiblings:
+			return History{}, ErrTooManyAttempts
+		case quorum.TooLarge:
+			return History{}, ErrTooManyIDs
+		}
 	}
-	if err := cmp.Or(c.putErr, c.readErr); err != nil {
-		return History{}, err
+
+	// Only an owner can say that there is no claim, but a write that accepts one replica may go to a fallback node.
+	_, hasMissedOwners := errors.AsType[*quorum.UnsatisfiedError](c.readErr)
+	if hasMissedOwners && c.put.R == 1 {
+		return history, c.putErr
 	}
-	return history, nil
+	return history, cmp.Or(c.putErr, c.readErr)
 }
 
 func (c *Claim) seen() vclock.Object {

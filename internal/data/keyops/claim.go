@@ -9,26 +9,40 @@ import (
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/claims"
 	"cartwheel/quorum"
+	"cartwheel/vclock"
 )
 
 // A write whose id has no time gets one from its claims. The write starts as if it were new while its claim is being stored,
 // so that its precheck costs no further round trip. If the claims show an earlier attempt, it starts again as a timed retry.
+//
+// The same applies to a timed id that arrives before its time. A later attempt cannot know whether that has happened, so
+// every timed retry reads the claims too.
 
 // errMayBeRetry stops the first run of such a write before it has changed anything.
 var errMayBeRetry = errors.New("keyops: the write has an earlier claim")
 
-const unclaimedText = "this attempt was not applied, because too few nodes could store its id, which is needed to recognize a retry; " +
-	"try again with the same id\n"
+const unclaimedText = "this attempt was not applied, because too few nodes could store or look up its id, which is needed to " +
+	"recognize a retry; try again with the same id\n"
 
-// needsClaim reports whether the write's id must be stored. A client that numbers an attempt 1 has chosen to skip that
-// cost, except with an Idempotency-Key. The PreviousRelease would put the claims into its backups.
-func (op *Op) needsClaim() bool {
-	mayBeReplayed := op.IdempotencyKey != "" || op.mayBeRetry()
-	if !op.Action.IsWrite() || !mayBeReplayed || op.Config.Claims == nil {
+var errTooManyIDs = reject(Unavailable, "this attempt was not applied, because an owner of the key has reached its limit of stored ids; "+
+	"try again when older ids have expired, or use timed ids, which are not stored (docs/develop/retries.md)\n")
+
+// needsClaims reports whether the write must look for the claims of other attempts. The PreviousRelease would put the
+// claims into its backups.
+func (op *Op) needsClaims() bool {
+	hasID := op.IdempotencyKey != "" || op.RequestID != vclock.RequestID{}
+	if !op.Action.IsWrite() || !hasID || op.Config.Claims == nil {
 		return false
 	}
 
-	return op.since() == 0 && !op.IsTypeMissing() && !op.Config.HasPreviousRelease()
+	isTimedFirstAttempt := attempt.Of(op.Attempt) == attempt.First && !op.mustStoreID()
+	return !isTimedFirstAttempt && !op.IsTypeMissing() && !op.Config.HasPreviousRelease()
+}
+
+// mustStoreID reports whether a later attempt could not tell from the id alone when this attempt has arrived.
+func (op *Op) mustStoreID() bool {
+	id, now := op.sentID(), op.now()
+	return id.Since(now) == 0 || id.IsEarly(now)
 }
 
 // claimedWrite identifies the write by what the client has sent, because the derived ids of its attempts can differ.
@@ -40,10 +54,10 @@ func (op *Op) claimedWrite() claims.Write {
 
 	purpose := map[Action]byte{Put: purposePut, Delete: purposeDelete, Update: purposeUpdate}[op.Action]
 	sum := hashIdempotencyKey(purpose, op.Key, id)
-	return claims.Write(sum[16:])
+	return claims.Write{Key: op.Key, Hash: [16]byte(sum[16:])}
 }
 
-// dispatchWithClaim is like dispatch for a write that needs a claim.
+// dispatchWithClaim is like dispatch for a write that needs the claims.
 func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	if op.timeErr != nil {
 		return op.timeErr
@@ -54,7 +68,11 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	if op.Kind != OrdinaryType {
 		options = quorum.Options{Timeout: options.Timeout} // A linearizable write ignores the quorums of its request.
 	}
-	claim := op.Config.Claims.Start(ctx, op.claimedWrite(), options)
+	start, mustStore := op.Config.Claims.Find, op.mustStoreID()
+	if mustStore {
+		start = op.Config.Claims.Start
+	}
+	claim := start(ctx, op.claimedWrite(), options)
 
 	op.claim = claim
 	err := op.dispatch(ctx)
@@ -75,6 +93,7 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	}
 
 	switch {
+	case !mustStore:
 	case op.isAcknowledged(err):
 		claim.MarkApplied()
 	case !op.mayBeStored(err):
@@ -111,6 +130,9 @@ func (op *Op) explainUnclaimed(err error) error {
 
 	if op.Kind != OrdinaryType {
 		op.Result.Outcome = OutcomeNotApplied
+	}
+	if errors.Is(err, claims.ErrTooManyIDs) {
+		return errTooManyIDs
 	}
 	if missed, hasMissedQuorum := errors.AsType[*quorum.UnsatisfiedError](err); hasMissedQuorum {
 		return &Error{Code: Unavailable, Text: unclaimedText, Causes: missed.Causes}

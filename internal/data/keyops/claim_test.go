@@ -1,6 +1,7 @@
 package keyops
 
 import (
+	"encoding/hex"
 	"testing"
 	"time"
 
@@ -12,24 +13,29 @@ import (
 func TestWhichWritesNeedAClaim(t *testing.T) {
 	random := vclock.RequestID{1}
 	timed := vclock.TimedRequestID(time.Now(), random)
+	early := vclock.TimedRequestID(time.Now().Add(time.Hour), random)
 	for name, test := range map[string]struct {
 		op                 Op
 		hasPreviousRelease bool
-		want               bool
+		reads, stores      bool
 	}{
 		"no id":                  {op: Op{Action: Put}},
 		"a read":                 {op: Op{Action: Get, IdempotencyKey: "k"}},
-		"a key":                  {op: Op{Action: Put, IdempotencyKey: "k", Attempt: 1}, want: true},
-		"a random id":            {op: Op{Action: Update, RequestID: random}, want: true},
-		"its retry":              {op: Op{Action: Delete, RequestID: random, Attempt: 2}, want: true},
-		"its attempt 1":          {op: Op{Action: Put, RequestID: random, Attempt: 1}},
-		"a timed retry":          {op: Op{Action: Put, RequestID: timed, Attempt: 2}},
+		"a key":                  {op: Op{Action: Put, IdempotencyKey: "k", Attempt: 1}, reads: true, stores: true},
+		"a random id":            {op: Op{Action: Update, RequestID: random}, reads: true, stores: true},
+		"its retry":              {op: Op{Action: Delete, RequestID: random, Attempt: 2}, reads: true, stores: true},
+		"its attempt 1":          {op: Op{Action: Put, RequestID: random, Attempt: 1}, reads: true, stores: true},
+		"a timed attempt 1":      {op: Op{Action: Put, RequestID: timed, Attempt: 1}},
+		"a timed key":            {op: Op{Action: Put, IdempotencyKey: hex.EncodeToString(timed[:]), Attempt: 1}},
+		"a timed retry":          {op: Op{Action: Put, RequestID: timed, Attempt: 2}, reads: true},
+		"an early attempt 1":     {op: Op{Action: Put, RequestID: early, Attempt: 1}, reads: true, stores: true},
 		"a missing type":         {op: Op{Action: Put, IdempotencyKey: "k", Kind: UncreatedType}},
 		"beside the old release": {op: Op{Action: Put, IdempotencyKey: "k"}, hasPreviousRelease: true},
 	} {
 		test.op.Config = &Config{Claims: new(claims.Service), HasPreviousRelease: func() bool { return test.hasPreviousRelease }}
-		if got := test.op.needsClaim(); got != test.want {
-			t.Errorf("%s: got %t", name, got)
+		reads := test.op.needsClaims()
+		if stores := reads && test.op.mustStoreID(); reads != test.reads || stores != test.stores {
+			t.Errorf("%s: it reads the claims: %t; it stores one: %t", name, reads, stores)
 		}
 	}
 }

@@ -6,24 +6,28 @@ import (
 	"cartwheel/vclock"
 )
 
-// since returns a time, in Unix milliseconds, before which no node has received the write. The result is 0 unless the
-// write has an earlier claim, or the client has sent a timed id as the request id or as an Idempotency-Key of 32 hexadecimal digits.
+// since returns a time, in Unix milliseconds, before which no node has stored the write. The result is 0 unless the
+// write has an earlier claim or a timed id.
 //
 // A derived id has no time, so call since before identifyPut, identifyDelete or applyIdempotencyKey.
 func (op *Op) since() int64 {
 	if op.history.Since != 0 {
 		return op.history.Since
 	}
+	return op.sentID().Since(op.now())
+}
+
+// sentID returns the request id, or an Idempotency-Key of 32 hexadecimal digits. Any other key gives the zero id.
+func (op *Op) sentID() (id vclock.RequestID) {
 	if op.IdempotencyKey == "" {
-		return op.RequestID.Since(op.now())
+		return op.RequestID
+	}
+	if len(op.IdempotencyKey) != hex.EncodedLen(len(id)) {
+		return vclock.RequestID{}
 	}
 
-	var id vclock.RequestID
-	if len(op.IdempotencyKey) != hex.EncodedLen(len(id)) {
-		return 0
-	}
 	if _, err := hex.Decode(id[:], []byte(op.IdempotencyKey)); err != nil {
-		return 0 // Any other text is a valid key too.
+		return vclock.RequestID{}
 	}
-	return id.Since(op.now())
+	return id
 }

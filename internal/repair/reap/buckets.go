@@ -8,7 +8,7 @@ import (
 	"cartwheel/ring"
 )
 
-// This file remembers in which buckets the rounds have reaped. A job that continues after a pause can then tell
+// This file remembers in which buckets the rounds have reaped. A retry, or a job that continues after a pause, can then tell
 // whether a key without a record was never written. Reaping itself does not depend on this.
 
 // bucketSlots limits the size of the saved state. Buckets with the same slot share their epoch.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"sync"
+	"sync/atomic"
 
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
@@ -13,10 +15,16 @@ import (
 type recordCounts struct {
 	Tombstones int64 `json:"Tombstones"`
 	Expiring   int64 `json:"Expiring"` // records with a value that has an expiry time, past or future
+	// IDs counts those tombstones and expiring records that hold the claims of a request id.
+	IDs int64 `json:"IDs,omitempty"`
 }
 
 // addObject adds n to the count of tombstones or of expiring records, if o is one of those.
-func (c *recordCounts) addObject(o vclock.Object, n int64) {
+func (c *recordCounts) addObject(name string, o vclock.Object, n int64) {
+	if claims.IsClaim(name) && !o.Missing() {
+		c.IDs += n
+	}
+
 	switch {
 	case isTombstone(o):
 		c.Tombstones += n
@@ -84,6 +92,7 @@ type partitionCounts struct {
 type Counts struct {
 	bucketOf func(name string) Bucket
 	maxBytes int // for the candidates of all partitions
+	ids      atomic.Int64
 
 	mu         sync.Mutex
 	partitions map[uint16]*partitionCounts
@@ -102,8 +111,15 @@ func (c *Counts) updatePartition(partition uint16, f func(*partitionCounts)) {
 	if c.partitions[partition] == nil {
 		c.partitions[partition] = &partitionCounts{Earliest: noRecords, candidates: candidates{unlisted: noRecords}}
 	}
-	f(c.partitions[partition])
+
+	t := c.partitions[partition]
+	before := t.Counts.IDs
+	f(t)
+	c.ids.Add(t.Counts.IDs - before)
 }
+
+// StoredIDs returns the number of request ids in all partitions. After a crash, it is too low until they have been counted again.
+func (c *Counts) StoredIDs() int64 { return c.ids.Load() }
 
 // forPartition returns a copy of the counts of a partition, without the listed and the selected names.
 func (c *Counts) forPartition(partition uint16) (t partitionCounts) {
@@ -119,11 +135,11 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 		return
 	}
 	c.updatePartition(partition, func(t *partitionCounts) {
-		if t.Counts.addObject(before, -1); t.Counted && t.Counts.Tombstones == 0 {
+		if t.Counts.addObject(name, before, -1); t.Counted && t.Counts.Tombstones == 0 {
 			t.Earliest.Deleted, t.candidates.unlisted.Deleted = never, never
 		}
-		t.Counts.addObject(after, 1)
-		t.scanCounts.addObject(before, -1)
+		t.Counts.addObject(name, after, 1)
+		t.scanCounts.addObject(name, before, -1)
 		t.candidates.remove(name)
 		delete(t.selected, name)
 		c.addLocked(t, name, after)
@@ -135,7 +151,7 @@ func (c *Counts) addLocked(t *partitionCounts, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
 		e := c.bucketOf(name).earliestReapTimesOf(o)
 		e.Due = min(e.Due, recheckTime(o, 0))
-		t.scanCounts.addObject(o, 1)
+		t.scanCounts.addObject(name, o, 1)
 		c.addCandidateLocked(t, name, e)
 	}
 }

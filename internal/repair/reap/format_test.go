@@ -81,7 +81,7 @@ var jsonFormats = []formattest.Case{
 		Value: savedCounts{
 			Run: 1,
 			Partitions: map[uint16]partitionCounts{2: {
-				Counted: true, Counts: recordCounts{Tombstones: 3, Expiring: 4},
+				Counted: true, Counts: recordCounts{Tombstones: 3, Expiring: 4, IDs: 2},
 				Earliest: reapTimes{Deleted: 5, Due: 6, TTLDrop: 7}, Scanned: 8,
 			}},
 			Candidates: map[uint16][]byte{2: (&candidates{unlisted: reapTimes{1, 9, 3}, listed: map[string]reapTimes{"k": {4, 5, 6}}}).encode()},
@@ -89,7 +89,7 @@ var jsonFormats = []formattest.Case{
 		JSON: `{
 				"Run": 1,
 				"Tallies": {"2": {
-					"Counted": true, "Counts": {"Tombstones": 3, "Expiring": 4},
+					"Counted": true, "Counts": {"Tombstones": 3, "Expiring": 4, "IDs": 2},
 					"First": {"Deleted": 5, "Due": 6, "Lapse": 7}, "Scanned": 8
 				}},
 				"Candidates": {"2": "AAAAAAAAAAEAAAAAAAAACQAAAAAAAAADAAAAAAAAAAEBawAAAAAAAAAEAAAAAAAAAAUAAAAAAAAABg=="}

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/base/pinned"
 	"cartwheel/internal/cluster"
+	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -191,12 +192,13 @@ func (r *Reaper) confirmedMillis() int64 { return r.cfg.RemovalTime().UnixMilli(
 // according to this node.
 func (r *Reaper) dueCutoff() int64 { return r.confirmedMillis() - r.cfg.After.Milliseconds() }
 
-// MayHaveReaped reports whether a record of the partition may have been dropped although it had a write at or after since.
-func (r *Reaper) MayHaveReaped(partition uint16, since int64) bool {
+// MayHaveReaped reports whether the record of a key in the given partition may have been dropped although it had a write at or
+// after since.
+func (r *Reaper) MayHaveReaped(key ring.Key, partition uint16, since int64) bool {
 	age := r.cfg.Now().UnixMilli() - since
 	mayBeDroppedByTTL := age >= day
 	mayHaveBeenDue := age >= r.cfg.After.Milliseconds()
-	hasHadRound := since <= int64(r.cfg.Epochs.ForPartition(partition))
+	hasHadRound := since <= int64(min(r.cfg.Epochs.ForPartition(partition), r.cfg.Epochs.forBucket(key)))
 
 	return mayBeDroppedByTTL || mayHaveBeenDue && hasHadRound
 }

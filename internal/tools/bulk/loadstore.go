@@ -203,7 +203,9 @@ func (l *Loader) writeItems(ctx context.Context, items []*loadItem, isConsistent
 		if i.exceedsObjectLimit() {
 			i.err = errSiblingsTooLarge
 		}
-		i.mayHaveBeenSent = i.mayHaveBeenSent || l.Resume != nil && i.hadRecord
+		if i.idTime.IsZero() {
+			i.idTime, i.mayHaveBeenSent = l.origin.idTime(i.hadRecord, time.Now()), l.Resume != nil
+		}
 	}
 
 	items = itemsAt(items, writing)

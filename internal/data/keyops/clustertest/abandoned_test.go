@@ -293,7 +293,7 @@ func TestPeerCallsOfAPut(t *testing.T) {
 		}{
 			{"/buckets/b/keys/k", []string{"Content-Type", "text/plain"}, 2},
 			{"/v1/buckets/b/keys/k", nil, 3},
-			{"/v1/buckets/b/keys/k", numberedAttempt(1, 1), 3},
+			{"/v1/buckets/b/keys/k", firstAttempt(1), 3},
 		} {
 			time.Sleep(1370 * time.Millisecond) // The replicas become equal, and no background call coincides with the put.
 			before := m.Transport.Stats().Calls

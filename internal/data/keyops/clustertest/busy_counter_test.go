@@ -33,8 +33,8 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 			c.AwaitMetadata(c.nodes)
 			c.CutApart(c.nodes[:3], c.nodes[3:])
 
-			increment := func(m *nodetest.Node, id, attempt int) {
-				m.Want(204, "POST", test.path, test.increment, numberedAttempt(id, attempt)...)
+			increment := func(m *nodetest.Node, id int) {
+				m.Want(204, "POST", test.path, test.increment, firstAttempt(id)...)
 			}
 			first, second := c.nodes[test.first], c.nodes[test.second]
 			sentAt := time.Now()
@@ -43,13 +43,23 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 			second.Want(204, "POST", test.path+alone, test.increment, timedAttempt(sentAt, 2)...)
 
 			for i := range laterIncrements {
-				increment(first, 2+i, 1)
-				increment(second, 2+laterIncrements+i, 1)
+				increment(first, i)
+				increment(second, laterIncrements+i)
 			}
 
 			c.wantAfterRepair(test.path, fmt.Sprintf(test.value, 1+2*laterIncrements))
 		})
 	}
+}
+
+// fillHint lets a fallback node apply the first attempt of an increment, and then others. It returns the time of that attempt.
+func fillHint(fallback *nodetest.Node, laterIncrements int) (sentAt time.Time) {
+	sentAt = time.Now()
+	fallback.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
+	for i := range laterIncrements {
+		fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+	}
+	return sentAt
 }
 
 // The first owner has missed the retry, and is the only node that the fallback node reaches at first.
@@ -77,10 +87,8 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 			c.CutApart([]*nodetest.Node{fallback, owner}, rest)
 			c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{owner})
 
-			for i := range laterIncrements + 1 {
-				fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
-			}
-			rest[0].Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
+			sentAt := fillHint(fallback, laterIncrements)
+			rest[0].Want(204, "POST", counterKey, "1", timedAttempt(sentAt, 2)...)
 			time.Sleep(test.apart)
 
 			c.Net.Heal(fallback.Host(), owner.Host())
@@ -116,10 +124,8 @@ func TestBusyCounterFindsARetryWithoutAMajority(t *testing.T) {
 				c.AwaitMetadata(nodes)
 				c.CutApart(nodes[:n], nodes[n:])
 
-				for i := range laterIncrements + 1 {
-					fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
-				}
-				owner.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1, 2)...)
+				sentAt := fillHint(fallback, laterIncrements)
+				owner.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
 
 				for _, m := range nodes[1:n] {
 					m.Stop()
@@ -147,10 +153,8 @@ func TestBusyCounterWaitsForASlowOwner(t *testing.T) {
 		c.CutApart([]*nodetest.Node{fallback, slow}, rest)
 		c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{slow})
 
-		for i := range laterIncrements + 1 {
-			fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
-		}
-		slow.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1, 2)...)
+		sentAt := fillHint(fallback, laterIncrements)
+		slow.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
 
 		c.Net.SetLink(slow.Host(), fallback.Host(), memnet.Link{Delay: 100 * time.Millisecond})
 		connect := func(m *nodetest.Node) {
@@ -187,7 +191,7 @@ func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
 
 		first.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
 		for i := range laterIncrements {
-			first.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+			first.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
 		}
 
 		for _, owner := range c.owners {

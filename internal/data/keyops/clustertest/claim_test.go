@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
+	"cartwheel/node"
 )
 
 // The law: for a day, a write with an id that has no time is recognized, or is applied because it is certainly new, or is refused.
@@ -22,6 +23,92 @@ const orderKey = "order-17"
 var untimedIDs = map[string][]string{
 	"an Idempotency-Key": {"Content-Type", "application/json", "Idempotency-Key", orderKey},
 	"a random id":        unnumberedAttempt(1),
+}
+
+// The clients of 0.14.0 number the attempts of a random id. A client with a fast clock sends an id before its time.
+func TestFirstAttemptWithoutAUsableTimeIsStored(t *testing.T) {
+	longtest.Heavy(t)
+	for name, kind := range longtest.SampleByName(t, sentOnceCases(), "put", "increment") {
+		for id, isTimed := range map[string]bool{"a random id": false, "a fast clock": true} {
+			runOnFiveNodes(t, name+" with "+id, func(_ *testing.T, c *stagedCluster) {
+				kind.before.wantSuccess(c.other)
+				w := timedWrite{kind.write, unnumberedAttempt(1)}
+				if isTimed {
+					w = c.newTimedWrite(kind.write, false, 40*time.Second)
+				}
+
+				w.send(204, c.other, 1)
+				kind.later(c, c.owners[0])
+				c.restartAllOwners()
+				w.send(204, c.forwarder, 2)
+
+				time.Sleep(time.Minute) // The time in the id passes.
+				w.send(204, c.owners[1], 3)
+				c.wantValues(c.owners[2], w.path+"?r=all", kind.want)
+			})
+		}
+	}
+}
+
+func TestStoredIDNeedsOnlyTheOwnersOfItsKey(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(5, func(cfg *node.Config) { cfg.Partitions = 16 }), "b", "k")
+		env.AwaitSettled(nodes...)
+		env.CutApart(nodes[:2], nodes[2:])
+
+		for i := range 20 {
+			nodes[i%2].Want(204, "PUT", "/v1"+plainKey, "1", unnumberedAttempt(i+1)...)
+		}
+	})
+}
+
+func TestIDsBeyondTheLimitAreRefused(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const limit = 5
+		nodes := startInOrder(env, 4, `{}`, func(cfg *node.Config) { cfg.MaxStoredIDs = limit })
+		c := &stagedCluster{Env: env, nodes: nodes, owners: nodes[:3]}
+		increment := call{"POST", counterKey, "1"}
+		increment.wantSuccess(nodes[0])
+		env.AwaitMetadata(nodes)
+		for id := range limit {
+			timedWrite{increment, unnumberedAttempt(1 + id)}.send(204, nodes[id%4], 0)
+			time.Sleep(time.Second) // All owners get the claim.
+		}
+		sendBurst(nodes[0], increment)
+
+		wantFull := func() {
+			for id, m := range nodes {
+				refusal := m.Want(503, "POST", "/v1"+counterKey, "1", unnumberedAttempt(100+id)...)
+				if !strings.Contains(refusal.Body, "limit of stored ids") {
+					t.Errorf("the refusal is %v", refusal)
+				}
+				timedWrite{increment, unnumberedAttempt(1 + id)}.send(204, m, 0)
+			}
+			c.wantValues(nodes[0], counterKey+"?r=all", "306")
+		}
+		wantFull()
+		c.restartAllOwners()
+		wantFull()
+
+		nodes[3].Want(204, "POST", "/v1"+counterKey, "1", firstAttempt(1)...)
+	})
+}
+
+func TestExpiredIDsMakeRoom(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(1, nodetest.TwoPartitions, func(cfg *node.Config) { cfg.MaxStoredIDs = 1 })
+		nodes[0].Want(204, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+		nodes[0].Want(503, "PUT", v1Key, "2", unnumberedAttempt(2)...)
+
+		nodes[0].Stop()
+		time.Sleep(claims.Period + time.Hour)
+		env.Restart(nodes, 0)
+		time.Sleep(10 * time.Minute) // The expired id is reaped.
+		nodes[0].Want(204, "PUT", v1Key, "2", unnumberedAttempt(2)...)
+	})
 }
 
 // forEachUntimedWrite runs the test for each kind of write and of id, once the key has a value.

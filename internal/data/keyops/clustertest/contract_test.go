@@ -170,7 +170,11 @@ func sendBurst(m *nodetest.Node, update call) {
 func (c *stagedCluster) overwrite(m *nodetest.Node, path, query string, count, attempt int) {
 	_, context := c.read(m, path+"?r=1")
 	for i := range count {
-		headers := append(numberedAttempt(1000+i, attempt), "X-Cartwheel-Context", context)
+		headers := numberedAttempt(1000+i, attempt)
+		if attempt == 1 {
+			headers = firstAttempt(i)
+		}
+		headers = append(headers, "X-Cartwheel-Context", context)
 		context = m.Want(200, "PUT", "/v1"+path+"?returnbody=true"+query, "2", headers...).Header.Get("X-Cartwheel-Context")
 	}
 	m.Want(200, "PUT", "/v1"+path+"?returnbody=true"+query, "3", "Content-Type", "application/json", "X-Cartwheel-Context", context)

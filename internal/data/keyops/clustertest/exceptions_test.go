@@ -60,41 +60,6 @@ func TestForwardedWriteOutlivesItsClientByOneLease(t *testing.T) {
 	}
 }
 
-// A key remembers 16 first attempts. The owners remember more, until they restart.
-func TestRetryOfAForgottenIDIsASecondWrite(t *testing.T) {
-	longtest.Heavy(t)
-	for laterWrites, want := range map[int]string{15: "3", 16: "1"} {
-		runOnFiveNodes(t, fmt.Sprint(laterWrites+1, " later writes"), func(_ *testing.T, c *stagedCluster) {
-			c.other.Want(204, "PUT", "/v1"+plainKey, "1", numberedAttempt(1, 1)...)
-			c.overwrite(c.other, plainKey, "&w=all", laterWrites, 1)
-
-			c.restartOwners(0, 1, 2)
-			c.AwaitUp(c.nodes...)
-			c.AwaitSettled(c.nodes...)
-
-			c.owners[0].Want(204, "PUT", "/v1"+plainKey, "1", numberedAttempt(1, 2)...)
-			c.wantValues(c.owners[0], plainKey, want)
-		})
-	}
-}
-
-func TestForgottenRetryWithAContextOnlyAddsASibling(t *testing.T) {
-	longtest.Heavy(t)
-	runOnFiveNodes(t, "all owners restart", func(_ *testing.T, c *stagedCluster) {
-		call{"PUT", plainKey, "0"}.wantSuccess(c.other)
-		_, context := c.read(c.other, plainKey)
-		c.other.Want(204, "PUT", "/v1"+plainKey, "1", append(numberedAttempt(1, 1), "X-Cartwheel-Context", context)...)
-		c.overwrite(c.other, plainKey, "&w=all", 20, 1)
-
-		c.restartOwners(0, 1, 2)
-		c.AwaitUp(c.nodes...)
-		c.AwaitSettled(c.nodes...)
-
-		c.owners[0].Want(204, "PUT", "/v1"+plainKey, "1", append(numberedAttempt(1, 2), "X-Cartwheel-Context", context)...)
-		c.wantValues(c.owners[0], plainKey, "1,3")
-	})
-}
-
 // The first owner is isolated with the only copy of the first attempt. The repeat is replaced on the other side. The key
 // forgets the repeat after 64 retries, and an owner forgets it in a restart.
 func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {

@@ -48,11 +48,12 @@ func TestFullFallbackNodeCountsARetryOnce(t *testing.T) {
 				c.AwaitMetadata(nodes)
 				c.CutApart(c.owners, nodes[3:])
 
-				fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1, 1)...)
-				owner.Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
+				sentAt := time.Now()
+				fallback.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
+				owner.Want(204, "POST", counterKey, "1", timedAttempt(sentAt, 2)...)
 				for i := range laterIncrements {
-					fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(2+i, 1)...)
-					owner.Want(204, "POST", counterKey, "1", numberedAttempt(2+laterIncrements+i, 1)...)
+					fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+					owner.Want(204, "POST", counterKey, "1", firstAttempt(laterIncrements+i)...)
 				}
 
 				free[fallback.Config.Name].Store(test.freeAtTheEnd)

@@ -31,14 +31,15 @@ func TestLateFirstAttemptIsNotForwarded(t *testing.T) {
 		const path = "/buckets/b/keys/k"
 		nodes := startInOrder(env, 4, `{"allow_mult":false}`)
 		env.CutApart(nodes[3:], nodes[:3])
-		nodes[1].Want(204, "PUT", path, "1", numberedAttempt(1, 2)...)
+		sentAt := time.Now()
+		nodes[1].Want(204, "PUT", path, "1", timedAttempt(sentAt, 2)...)
 		time.Sleep(62 * time.Second) // The owners remember a value of this age only if it is a retry.
 		for id := 2; id <= 70; id++ {
 			nodes[1].Want(204, "PUT", path, fmt.Sprint(id), numberedAttempt(id, 2)...)
 		}
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
-		nodes[3].Want(503, "PUT", path, "1", numberedAttempt(1, 1)...)
+		nodes[3].Want(503, "PUT", path, "1", timedAttempt(sentAt, 1)...)
 		nodes[3].Want(204, "PUT", path, "69", numberedAttempt(69, 1)...) // The key itself remembers this request.
 		if got := nodes[1].Want(200, "GET", path+"?r=all", "").Body; got != "70" {
 			t.Errorf("the key has %s, want 70", got)
@@ -57,7 +58,8 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 		nodetest.PauseRepair(nodes, true)
 		env.CutApart(nodes[3:], nodes[:3])
 		nodes[0].Stop()
-		nodes[1].Want(204, "POST", path, "5", numberedAttempt(1, 2)...)
+		sentAt := time.Now()
+		nodes[1].Want(204, "POST", path, "5", timedAttempt(sentAt, 2)...)
 		nodes[1].Want(204, "DELETE", "/types/c/buckets/b/keys/k", "")
 		time.Sleep(20 * time.Second) // The calls to the missing nodes time out.
 		env.Restart(nodes, 0)
@@ -66,7 +68,7 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 		env.AwaitUp(nodes...)
 		env.Net.Pause(nodes[0].Host()) // Read repair must not arrive before the increment.
 		time.AfterFunc(150*time.Millisecond, func() { env.Net.Resume(nodes[0].Host()) })
-		nodes[3].Want(204, "POST", path, "5", numberedAttempt(1, 1)...)
+		nodes[3].Want(204, "POST", path, "5", timedAttempt(sentAt, 1)...)
 		nodes[1].Want(404, "GET", path+"?r=all", "")
 	})
 }
@@ -85,7 +87,7 @@ func TestRecoveringSurvivorAcceptsWrites(t *testing.T) {
 		env.Net.Pause(nodes[1].Host())
 		defer env.Net.Resume(nodes[1].Host())
 		time.Sleep(1600 * time.Millisecond)
-		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", numberedAttempt(1, 1)...)
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", firstAttempt(1)...)
 	})
 }
 
@@ -94,7 +96,7 @@ func TestLoneSurvivorCountsNoFailures(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 3, `{"notfound_ok":false}`)
 		env.CutApart(nodes[:1], nodes[1:])
-		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", "1", numberedAttempt(1, 1)...)
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", "1", firstAttempt(1)...)
 		if s := nodes[0].Node.Coordinator().Stats(); s.Unsatisfied+s.Timeouts > 0 {
 			t.Errorf("a successful write counts as %d quorum failures and %d timeouts", s.Unsatisfied, s.Timeouts)
 		}

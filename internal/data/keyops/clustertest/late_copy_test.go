@@ -17,14 +17,16 @@ func (c *stagedCluster) isolateFirstAttempt(attempt int) {
 	first := c.owners[0]
 	call{"PUT", busyKey + "?w=all", "0"}.wantSuccess(first)
 	_, context := c.read(first, busyKey)
+	sentAt := time.Now()
 	headers := func(number int) []string {
-		return append(numberedAttempt(1, number), "X-Cartwheel-Context", context)
+		return append(timedAttempt(sentAt, number), "X-Cartwheel-Context", context)
 	}
 
 	c.separate(c.nodes[1:], first)
 	first.Want(503, "PUT", "/v1"+busyKey+"?w=2&timeout=500", "1", headers(1)...)
 	c.wantValues(first, busyKey+"?r=1", "1")
 
+	time.Sleep(15 * time.Second) // With two replicas, the retry must know that it cannot have a majority.
 	c.owners[1].Want(204, "PUT", "/v1"+busyKey, "1", headers(attempt)...)
 }
 
@@ -83,7 +85,7 @@ func TestIsolatedWriteStaysOnABusyKey(t *testing.T) {
 	runOnFiveNodes(t, "w=1", func(_ *testing.T, c *stagedCluster) {
 		call{"PUT", plainKey + "?w=all", "0"}.wantSuccess(c.other)
 		c.separate(c.nodes[1:], c.owners[0])
-		c.owners[0].Want(204, "PUT", plainKey+"?w=1&dw=1", "1", numberedAttempt(1, 1)...)
+		c.owners[0].Want(204, "PUT", plainKey+"?w=1&dw=1", "1", firstAttempt(1)...)
 
 		time.Sleep(time.Second)
 		c.overwrite(c.owners[1], plainKey, "", 70, 2)

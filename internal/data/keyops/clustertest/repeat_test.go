@@ -72,7 +72,8 @@ func TestRepeatWithAReusedIDIsNotDropped(t *testing.T) {
 	longtest.Heavy(t)
 	for name, isRepeated := range map[string]bool{"no fault": false, "the first owner is cut off": true} {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			c.other.Want(204, "PUT", plainKey, "1", numberedAttempt(1, 1)...)
+			sentAt := time.Now()
+			c.other.Want(204, "PUT", plainKey, "1", timedAttempt(sentAt, 1)...)
 			c.overwrite(c.other, plainKey, "", 20, 1)
 			_, context := c.read(c.forwarder, plainKey)
 
@@ -80,7 +81,7 @@ func TestRepeatWithAReusedIDIsNotDropped(t *testing.T) {
 			if isRepeated {
 				c.separate(c.nodes[1:], c.owners[0])
 			}
-			resp, err := c.forwarder.Request("PUT", "/v1"+plainKey, "4", append(numberedAttempt(1, 1), "X-Cartwheel-Context", context)...)
+			resp, err := c.forwarder.Request("PUT", "/v1"+plainKey, "4", append(timedAttempt(sentAt, 1), "X-Cartwheel-Context", context)...)
 			nodetest.Must(t, err)
 
 			want := "3"

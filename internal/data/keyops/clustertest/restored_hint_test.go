@@ -59,7 +59,7 @@ func (c *stagedCluster) snapshotAndDeliverBusyHint() (snapshot string) {
 
 	fallback := c.nodes[3]
 	for i := range increments {
-		fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+		fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
 	}
 
 	fallback.Stop()

@@ -319,3 +319,45 @@ func TestLateResumeStoresNoMissingKeyInABucketWithATTL(t *testing.T) {
 		}
 	})
 }
+
+// firstAttempts counts the requests that have the attempt number 1.
+type firstAttempts struct {
+	http.RoundTripper
+	count atomic.Int64
+}
+
+func (f *firstAttempts) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Header.Get("X-Cartwheel-Attempt") == "1" && r.Header.Get("X-Cartwheel-Scan") == "" {
+		f.count.Add(1)
+	}
+	return f.RoundTripper.RoundTrip(r)
+}
+
+func TestResumedLoadSendsRetriesAndStoresNoIDs(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		sent := &firstAttempts{RoundTripper: env.HTTP.Transport}
+		c, err := client.New(client.Config{Endpoints: []string{m.Self().HTTP}, HTTPClient: &http.Client{Transport: sent}})
+		nodetest.Must(t, err)
+		defer c.Close()
+
+		tr := &loadTrial{t: t, bucket: bucketB("")}
+		first := tr.newLoader(c)
+		nodetest.Must(t, first.Run(t.Context(), numberedRecords(t, 2)))
+		if sent.count.Swap(0) == 0 {
+			t.Error("the first load has sent no first attempt")
+		}
+
+		position, _, _ := first.Position()
+		resumed := tr.newLoader(c)
+		resumed.Resume = &position
+		nodetest.Must(t, resumed.Run(t.Context(), numberedRecords(t, 6)))
+
+		if count := sent.count.Load(); count > 0 {
+			t.Errorf("the resumed load has sent %d first attempts", count)
+		}
+		if records := len(nodetest.MergedObjects(m)); records != 6 {
+			t.Errorf("the node has %d records for 6 keys", records)
+		}
+	})
+}

@@ -27,7 +27,7 @@ func TestStaleStoreComparesNoHintWithItsOwners(t *testing.T) {
 		c.AwaitMetadata(nodes)
 		c.CutApart(c.owners, nodes[3:])
 		for i := range increments {
-			fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+			fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
 		}
 		time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
 

@@ -28,7 +28,7 @@ func TestOverwriteCausesNoLookup(t *testing.T) {
 		value := ""
 		for i := range 60 {
 			timedID := fmt.Sprintf("%x", vclock.TimedRequestID(time.Now(), vclock.RequestID{15: byte(i)}))
-			headers := [][]string{nil, {"Idempotency-Key", timedID, "X-Cartwheel-Attempt", "1"}, numberedAttempt(i+1, 1)}[i%3]
+			headers := [][]string{nil, {"Idempotency-Key", timedID, "X-Cartwheel-Attempt", "1"}, firstAttempt(i)}[i%3]
 			value = fmt.Sprint(i, strings.Repeat("v", 1000))
 			lookups, writes := count()
 			// With w=3, no replica is still behind when the next write reads the key.

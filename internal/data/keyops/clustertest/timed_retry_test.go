@@ -21,7 +21,15 @@ type timedWrite struct {
 
 // timedAttempt returns the headers of an attempt whose id has the given time.
 func timedAttempt(created time.Time, number int) []string {
-	id := vclock.TimedRequestID(created, vclock.RequestID{15: 1})
+	return attemptOf(vclock.TimedRequestID(created, vclock.RequestID{15: 1}), number)
+}
+
+// firstAttempt returns the headers with which a client sends a new write. Each serial number gives another id.
+func firstAttempt(serial int) []string {
+	return attemptOf(vclock.TimedRequestID(time.Now(), vclock.RequestID{13: 1, 14: byte(serial >> 8), 15: byte(serial)}), 1)
+}
+
+func attemptOf(id vclock.RequestID, number int) []string {
 	return []string{"Content-Type", "application/json", "X-Cartwheel-Request-Id", fmt.Sprintf("%x", id), "X-Cartwheel-Attempt", fmt.Sprint(number)}
 }
 
@@ -153,6 +161,10 @@ func TestTimedRetryDoesNotBringBackAReapedKey(t *testing.T) {
 
 		w.send(409, c.forwarder, 0)
 		c.wantValues(c.other, counterKey, "")
+
+		// The partition is the same, but this bucket has lost no record.
+		w.call = call{"PUT", busyKey, "1"}
+		w.send(204, c.forwarder, 2)
 	})
 }
 
