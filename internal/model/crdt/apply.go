@@ -95,9 +95,9 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 
 // store applies the update to s, the join of the record's value, and returns the record with the result.
 func (s *state) store(record vclock.Record, u *Update, r Replica, dormant dormantStates, expiry int64) (vclock.Record, error) {
-	var copies map[vclock.Dot]bool
+	var copies unseenCopies
 	if u.isLimitedByContext() { // This comes first, because the ledger lacks the dots that the clock gains below.
-		copies = s.removableCopies(u.Context, s.ledger)
+		copies = s.findCopies(u.Context, s.ledger)
 	}
 
 	after := s.supersede(record, dormant, r.Time, r.Actors)
@@ -190,26 +190,32 @@ func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool
 }
 
 // apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
-func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) error {
+func (s *state) apply(u *Update, copies unseenCopies, dot vclock.Dot, t vclock.Time) error {
 	now := t.Wall().UnixMilli()
 	if err := s.applyRemovals(u, copies); err != nil {
 		return err
 	}
-	increments, err := s.applyWrites(u, dot, t)
+	var replaced replacedList
+	increments, err := s.applyWrites(u, dot, t, &replaced)
 	if err != nil {
 		return err
 	}
 	s.clock = s.clock.Join(vclock.Clock{dot})
-	s.addToLedger(ledgerEntry{
+	added := ledgerEntry{
 		time: now, dot: dot, request: hashRequest(u.RequestID), checksum: u.checksum,
 		retry: u.Retry, lasting: u.RequestID.IsLasting(), increments: increments,
-	})
+	}
+	if s.typ.replacedPrefix() != nil {
+		added.replaced = replaced.encode()
+	}
+	s.addToLedger(added)
+	s.trimReplaced()
 	s.pruneCancellations(dot.Actor, now)
 	return nil
 }
 
 // applyWrites merges the update's writes into the entries in one pass. It returns the encoded increments for the ledger.
-func (s *state) applyWrites(u *Update, dot vclock.Dot, t vclock.Time) (increments []byte, err error) {
+func (s *state) applyWrites(u *Update, dot vclock.Dot, t vclock.Time, replaced *replacedList) (increments []byte, err error) {
 	rest, entries := s.entries, make([]entry, 0, len(s.entries)+len(u.writes))
 	for i := range u.writes {
 		w := &u.writes[i]
@@ -224,7 +230,11 @@ func (s *state) applyWrites(u *Update, dot vclock.Dot, t vclock.Time) (increment
 		old := rest[start:end]
 		entries, rest = append(entries, rest[:start]...), rest[end:]
 		written := len(entries)
-		switch w.path.kindIn(s.typ) {
+		kind := w.path.kindIn(s.typ)
+		if kind != kindCounter && kind != kindSketch {
+			replaced.add(old, dot)
+		}
+		switch kind {
 		case kindCounter:
 			var n increment
 			if entries, n, err = s.incrementShares(entries, old, w.path, dot, w.amount); err != nil {

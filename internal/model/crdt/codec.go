@@ -29,6 +29,7 @@ import (
 //
 // The start of the value's life is the counter of a first deferred removal, which has the zero actor, the empty path and the
 // time 0. To the PreviousRelease, that is a removal without effect, which its next update discards because of its age.
+// Another such removal holds the entries that the ledger's operations have replaced (replaced.go).
 const (
 	formatState         = 1
 	headerBytes         = 2
@@ -70,7 +71,7 @@ func (t actorTable) appendDot(b []byte, d vclock.Dot) []byte {
 }
 
 func (s *state) encode() []byte {
-	deferred := s.deferred
+	deferred := s.withReplaced()
 	if s.since != 0 && len(s.entries) > 0 {
 		deferred = append([]deferredRemoval{{through: vclock.Dot{Counter: min(uint64(s.since), maxCounter)}}}, deferred...)
 	}
@@ -79,10 +80,12 @@ func (s *state) encode() []byte {
 	for i := range s.cancelled {
 		actors = actors.with(s.cancelled[i].actor)
 	}
+	deferredBytes := 0
 	for i := range deferred {
 		actors = actors.with(deferred[i].through.Actor)
+		deferredBytes += len(deferred[i].path)
 	}
-	size, flags := 48+16*len(actors)+s.entryBytes()+2*len(s.entries)+8*len(s.cancelled), byte(0)
+	size, flags := 64+deferredBytes+16*len(actors)+s.entryBytes()+2*len(s.entries)+8*len(s.cancelled), byte(0)
 	for i := range s.ledger {
 		if size += 18 + len(s.ledger[i].increments); s.ledger[i].lasting {
 			flags = flagIdempotencyKeys
@@ -198,6 +201,7 @@ func decodeState(b []byte, t Type, wanted sections) (*state, error) {
 	if wanted&ledgerSections != 0 {
 		s.ledger, errs[3] = readSection(&parts.ledger, minLedgerEntryBytes, compareLedgerEntries, (*decoder).readLedgerEntry)
 	}
+	s.extractReplaced()
 	return s, errors.Join(errs[:]...)
 }
 

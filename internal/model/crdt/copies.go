@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"math"
 	"slices"
 
 	"cartwheel/vclock"
@@ -90,8 +91,8 @@ func (s *state) dropRemovedCopies(other *state) {
 	if s.typ == Counter {
 		return
 	}
-	removable := s.removableCopies(other.clock, other.ledger)
-	if len(removable) == 0 {
+	copies := s.findCopies(other.clock, other.ledger)
+	if len(copies.byDot) == 0 {
 		return
 	}
 	// An entry also stands for the entries that it has replaced, so it stays if the other state still has an entry of any
@@ -103,7 +104,7 @@ func (s *state) dropRemovedCopies(other *state) {
 		}
 	}
 	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
-		return removable[e.dot] && e.path.kindIn(s.typ) != kindCounter && !held[string(e.path)]
+		return copies.isRemovable(&e, e.path.kindIn(s.typ)) && !held[string(e.path)]
 	})
 }
 
@@ -123,31 +124,68 @@ func (s *state) copiesOf(seen vclock.Clock, ledger []ledgerEntry) map[vclock.Dot
 	return copies
 }
 
-// removableCopies returns the operations that the clock seen does not cover, but that a removal with this clock may treat
-// as covered, because they are copies of requests that it covers in the given ledger.
-//
-// A copy may have replaced the entry of an earlier operation, and the ledger does not say which paths an operation wrote.
-// A copy therefore qualifies only if every earlier operation is covered or is such a copy too.
-func (s *state) removableCopies(seen vclock.Clock, ledger []ledgerEntry) map[vclock.Dot]bool {
-	var unseen []*ledgerEntry // the oldest first
-	for i := len(s.ledger) - 1; i >= 0; i-- {
-		if !seen.Covers(s.ledger[i].dot) {
-			unseen = append(unseen, &s.ledger[i])
+// unseenCopies holds the operations that the clock seen does not cover, but that are copies of requests which it covers.
+type unseenCopies struct {
+	seen  vclock.Clock
+	byDot map[vclock.Dot]*ledgerEntry
+	// No other operation that seen does not cover is older than firstOther, in Unix milliseconds.
+	firstOther int64
+}
+
+// findCopies returns the state's copies of the requests that the clock seen covers in the given ledger.
+func (s *state) findCopies(seen vclock.Clock, ledger []ledgerEntry) unseenCopies {
+	var unseen []*ledgerEntry
+	isSeen := map[requestKey]bool{} // has the requests of unseen
+	for i := range s.ledger {
+		if e := &s.ledger[i]; !seen.Covers(e.dot) {
+			unseen, isSeen[e.requestKey()] = append(unseen, e), false
 		}
 	}
-	// An operation that the ledger lacks may be the earliest. The search spares ordinary siblings the cost of copiesOf.
-	if len(unseen) == 0 || uint64(len(unseen)) != countUnseen(s.clock, seen) ||
-		!slices.ContainsFunc(ledger, func(e ledgerEntry) bool { return e.request == unseen[0].request && seen.Covers(e.dot) }) {
-		return nil
+	for i := range ledger {
+		if _, ok := isSeen[ledger[i].requestKey()]; ok && ledger[i].request != 0 && seen.Covers(ledger[i].dot) {
+			isSeen[ledger[i].requestKey()] = true
+		}
 	}
-	copies, removable := s.copiesOf(seen, ledger), map[vclock.Dot]bool{}
-	firstOther := slices.IndexFunc(unseen, func(e *ledgerEntry) bool { return !copies[e.dot] })
+
+	copies := unseenCopies{seen: seen, byDot: map[vclock.Dot]*ledgerEntry{}, firstOther: math.MaxInt64}
 	for _, e := range unseen {
-		if firstOther < 0 || e.time < unseen[firstOther].time {
-			removable[e.dot] = true
+		if isSeen[e.requestKey()] {
+			copies.byDot[e.dot] = e
+		} else {
+			copies.firstOther = min(copies.firstOther, e.time)
 		}
 	}
-	return removable
+	if hasForgottenSome := uint64(len(unseen)) != countUnseen(s.clock, seen); hasForgottenSome {
+		copies.firstOther = 0
+	}
+	return copies
+}
+
+// isRemovable reports whether a removal with the clock seen may treat an entry of the given kind as covered. The entry must come
+// from a copy, and so must each entry that it stands for, unless seen covers that entry. Counters are left to cancelDuplicates.
+func (c unseenCopies) isRemovable(e *entry, k kind) bool {
+	if k == kindCounter || c.byDot[e.dot] == nil {
+		return false
+	}
+
+	lineage := []vclock.Dot{e.dot}
+	for i := 0; i < len(lineage); i++ {
+		operation := c.byDot[lineage[i]]
+		if operation == nil {
+			return false
+		}
+
+		replaced, isKnown := operation.replacedAt(e.path)
+		if !isKnown && operation.time >= c.firstOther {
+			return false // The copy may have replaced the entry of any earlier operation.
+		}
+		for _, dot := range replaced {
+			if !c.seen.Covers(dot) && !slices.Contains(lineage, dot) {
+				lineage = append(lineage, dot)
+			}
+		}
+	}
+	return true
 }
 
 // countUnseen returns the number of dots that the clock covers and seen does not.

@@ -136,15 +136,14 @@ func TestHistoryFindsTheCopyOfARemovedIncrement(t *testing.T) {
 	})
 }
 
-// The manual lists these cases. The state lacks the information to decide them without risking another operation.
-func TestLimitsOfRemovingCopies(t *testing.T) {
+func TestCopyGoesWhateverPrecedesIt(t *testing.T) {
 	const add, remove = `{"add":"tea"}`, `{"remove":"tea"}`
 	forBothOrders(t, "the copy follows an operation that the removal has not seen", Set, func(a, b, _ *testReplica) {
 		a.apply(`{"add":"milk"}`)
 		a.at(time.Second).apply(add, withID(1))
 		b.apply(add, withID(1))
 		b.apply(remove)
-		wantMerged(a, b, `["milk","tea"]`)
+		wantMerged(a, b, `["milk"]`)
 	})
 	forBothOrders(t, "the copy follows a correction that the removal has not seen", Map, func(a, b, _ *testReplica) {
 		a.apply(`{"update":{"c_counter":1}}`, withID(1))
@@ -153,7 +152,60 @@ func TestLimitsOfRemovingCopies(t *testing.T) {
 		a.apply(`{"update":{"f_flag":"enable"}}`, withID(2))
 		b.apply(`{"update":{"f_flag":"enable"}}`, withID(2))
 		b.apply(deleteKey)
-		wantMerged(a, b, `{"f_flag":true}`)
+		wantMerged(a, b, missing)
+	})
+	forBothOrders(t, "the copy has replaced an add that the removal has seen", Set, func(a, b, _ *testReplica) {
+		b.apply(add)
+		a.merge(b)
+		a.apply(`{"add":"milk"}`)
+		a.at(time.Second).apply(add, withID(1))
+		b.apply(add, withID(1))
+		b.apply(remove)
+		wantMerged(a, b, `["milk"]`)
+	})
+	forBothOrders(t, "the copy has replaced another copy", Set, func(a, b, _ *testReplica) {
+		a.apply(`{"add":"milk"}`)
+		for id := 1; id <= 2; id++ {
+			a.apply(add, withID(id))
+			b.apply(add, withID(id))
+		}
+		b.apply(remove)
+		wantMerged(a, b, `["milk"]`)
+	})
+	forBothOrders(t, "the copy has replaced only a neighbour", Map, func(a, b, _ *testReplica) {
+		const addBoth = `{"update":{"s_set":{"add_all":["milk","tea"]}}}`
+		a.apply(`{"update":{"s_set":{"add":"milk"}}}`)
+		a.apply(addBoth, withID(1))
+		b.apply(addBoth, withID(1))
+		b.apply(deleteKey)
+		wantMerged(a, b, `{"s_set":["milk"]}`)
+	})
+	forBothOrders(t, "the removal comes after the copies have met", Set, func(a, b, _ *testReplica) {
+		a.apply(`{"add":"milk"}`)
+		a.apply(add, withID(1))
+		b.apply(add, withID(1))
+		read := b.clock()
+		b.merge(a)
+		b.apply(remove, withContext(read))
+		wantMerged(a, b, `["milk"]`)
+	})
+}
+
+// The manual lists these cases. The state lacks the information to decide them without risking another operation.
+func TestLimitsOfRemovingCopies(t *testing.T) {
+	const add, remove = `{"add":"tea"}`, `{"remove":"tea"}`
+	forBothOrders(t, "the copy has replaced more entries than the ledger lists", Set, func(a, b, _ *testReplica) {
+		many := addAll(0, ledgerReplacedBytes/4)
+		a.apply(many)
+		b.merge(a)
+		a.apply(`{"add":"milk"}`)
+		a.at(time.Second).apply(many, withID(1))
+		b.apply(many, withID(1))
+		b.apply(deleteKey)
+		a.merge(b)
+		if entries := len(a.state().entries); entries <= 2 {
+			a.t.Errorf("only %d entries stay", entries)
+		}
 	})
 	forBothOrders(t, "the ledger has forgotten the request", Set, func(a, b, _ *testReplica) {
 		a.apply(add, withID(1))

@@ -37,7 +37,7 @@
 // retry can still be applied a second time by a replica that has not received the first attempt.
 // The two copies are one write. Whichever replica sees both cancels the increments of the one with
 // the higher dot, and removes a copy if the other has been removed or overwritten. That is exact for
-// counters. Other entries stay if they may stand for another operation (see removableCopies).
+// counters. Other entries stay only if they stand for another operation too (see unseenCopies).
 //
 // # Where to read
 //
@@ -50,7 +50,7 @@
 //	dormant.go, survey.go    how a value starts again after it has expired
 //	counter.go, hll.go       the arithmetic of counters and sketches
 //	ledger.go, history.go    the detection of retries and duplicates
-//	copies.go                how the copies of a request become one write
+//	copies.go, replaced.go   how the copies of a request become one write
 //	legacy.go                the delete of a counter in an ordinary bucket
 //	path.go                  the names of entries
 package crdt

@@ -101,6 +101,38 @@ func TestLifeStartFormat(t *testing.T) {
 	}
 }
 
+// The PreviousRelease must find a valid removal that concerns no real actor, and whose time has passed.
+func TestReplacedListsFormat(t *testing.T) {
+	dot := vclock.Dot{Actor: vclock.Actor{Run: 0xf0, Epoch: 2}, Counter: 3}
+	tea := path(nil).withElement("tea")
+	old := []entry{{path: tea, dot: vclock.Dot{Actor: dot.Actor, Counter: 1}}, {path: tea, dot: vclock.Dot{Actor: vclock.Actor{Run: 0xf1, Epoch: 1}, Counter: 9}}}
+	var list replacedList
+	list.add(old, dot)
+
+	s := &state{typ: Set, clock: vclock.Clock{dot}, entries: []entry{{path: tea, dot: dot}}, ledger: []ledgerEntry{{time: 5, dot: dot, replaced: list.encode()}}}
+	encoded := fromHex(t, `01 00
+		02
+			0000000000000000 00 00
+			00000000000000f0 02 03
+		00000009 01
+			04 f5746561 01 03 00
+		00000001 00
+		0000001d 01
+			18 f5 15 02 e4d1ae61 02 e4d1ae61 00 00000000000000f1 01 09 00
+			00 01 00
+		00000011 01
+			05 04 00 0000000000000000 00000000 00`)
+	if got := s.encode(); !reflect.DeepEqual(got, encoded) {
+		t.Fatalf("the encoding is\n%x, want\n%x", got, encoded)
+	}
+
+	decoded := mustDecode(t, Set, encoded)
+	dots, isKnown := decoded.ledger[0].replacedAt(tea)
+	if len(decoded.deferred) != 0 || !isKnown || !reflect.DeepEqual(dots, []vclock.Dot{old[0].dot, old[1].dot}) {
+		t.Errorf("the state decodes to %+v, with the replaced dots %v", decoded, dots)
+	}
+}
+
 func TestSiblingFormat(t *testing.T) {
 	for number, name := range map[Type]string{1: "counter", 2: "set", 3: "gset", 4: "map", 5: "hll"} {
 		r := newReplica(t, number, 1)

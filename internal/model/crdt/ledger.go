@@ -42,6 +42,7 @@ type ledgerEntry struct {
 	retry      bool   // the operation was known to be a retry
 	lasting    bool   // the request id is an idempotency key
 	increments []byte // a sequence of encoded increments
+	replaced   []byte // the entries that it has replaced (replaced.go), or empty if those are unknown
 }
 
 // requestKey is equal for the attempts of one request.

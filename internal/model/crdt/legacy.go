@@ -42,7 +42,7 @@ func CancelLegacyCounter(counter vclock.Object, del *vclock.Write, isDiskFull bo
 	}
 
 	s := joinAll(Counter, counter, allSections)
-	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil); err != nil {
+	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, unseenCopies{}); err != nil {
 		return vclock.Write{}, err
 	}
 

@@ -378,10 +378,24 @@ func (m *model) checkBounds(i int, value any) {
 		}
 	}
 	for item, got := range shown {
+		if isLeftByACopy := strings.Contains(item, "/=") && least[item] == nil; isLeftByACopy && !m.mayKeepCopy(most[item]) {
+			m.fail("replica %d keeps %q, although a copy of its add was removed", i, item)
+		}
 		if most[item] == nil || !m.isWithinBounds(clock, got, least[item], most[item]) {
 			m.fail("replica %d shows %v for %q: %v", i, got, item, value)
 		}
 	}
+}
+
+// mayKeepCopy reports whether the given adds of an element may stay although their other copies were removed. They may if the
+// ledgers can have forgotten those copies, or if one of them has replaced another request's add.
+func (m *model) mayKeepCopy(adds []liveWrite) bool {
+	return m.forgetful || m.expiring || slices.ContainsFunc(adds, func(w liveWrite) bool {
+		return slices.ContainsFunc(m.attempts, func(other *oracleAttempt) bool {
+			addsToo := slices.ContainsFunc(other.request.writes, func(v oracleWrite) bool { return v.item == w.item })
+			return addsToo && other.request != w.request && w.replaced.Covers(other.dot)
+		})
+	})
 }
 
 // flatten adds a decoded value and everything in it to items, under the oracle's names.

@@ -42,8 +42,8 @@ func (s *state) addDeferred(list []deferredRemoval) {
 // many removals from a large set take linear time.
 type remover struct {
 	*state
-	copies        map[vclock.Dot]bool // operations that count as covered by the context
-	increments    incrementIndex      // built on first use
+	copies        unseenCopies   // operations that may count as covered by the context
+	increments    incrementIndex // built on first use
 	cancellations []cancellation
 	keepsTotal    bool // a counter or a sketch keeps something that the context covers
 }
@@ -70,7 +70,7 @@ func (r *remover) removeCovered(p path, context vclock.Clock) (existed bool) {
 		}
 
 		switch {
-		case context.Covers(e.dot), kind != kindCounter && r.copies[e.dot]:
+		case context.Covers(e.dot), r.copies.isRemovable(e, kind):
 			markRemoved(e)
 		case kind == kindSketch && overlap(r.clock, context): // Nothing can be subtracted from a sketch.
 			r.keepsTotal = true
@@ -123,7 +123,7 @@ func (s *state) applyDeferred() {
 
 // applyRemovals applies the removals of an update. Without any context, they remove everything that the state has. Without
 // a context from the client, the item of a removal must exist. A context also covers the given copies.
-func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool) error {
+func (s *state) applyRemovals(u *Update, copies unseenCopies) error {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
 	if len(u.removals) == 0 {
 		return nil

@@ -55,7 +55,7 @@ func join(a, b *state) *state {
 		entries:   joinEntries(a, b),
 		cancelled: withoutNested(union(a.cancelled, b.cancelled, compareCancellations)),
 		deferred:  withoutSubsumed(union(a.deferred, b.deferred, compareDeferred)),
-		ledger:    union(a.ledger, b.ledger, compareLedgerEntries),
+		ledger:    joinLedgers(a.ledger, b.ledger),
 		since:     earlierStart(a.since, b.since),
 	}
 }

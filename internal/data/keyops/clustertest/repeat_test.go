@@ -56,6 +56,20 @@ func TestIsolatedCopyOfAnUpdateHasNoEffect(t *testing.T) {
 	}
 }
 
+func TestRemoveTakesBothCopiesOfAnAdd(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "a set", func(_ *testing.T, c *stagedCluster) {
+		c.CutApart(c.nodes[:1], c.nodes[1:])
+		call{"POST", setKey + alone, `{"add":"milk"}`}.wantSuccess(c.owners[0])
+		sentAt := time.Now()
+		c.owners[0].Want(204, "POST", setKey+alone, `{"add":"tea"}`, timedAttempt(sentAt, 1)...)
+
+		c.other.Want(204, "POST", setKey+"?pw=2", `{"add":"tea"}`, timedAttempt(sentAt, 2)...)
+		removeTea(c.other, "?pr=2").wantSuccess(c.other)
+		c.wantAfterRepair(setKey, `["milk"]`)
+	})
+}
+
 func TestUnnumberedAttemptsDisplaceNoRepeat(t *testing.T) {
 	longtest.Heavy(t)
 	runOnFiveNodes(t, "100 later writes", func(_ *testing.T, c *stagedCluster) {

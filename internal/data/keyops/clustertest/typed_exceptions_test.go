@@ -21,22 +21,6 @@ func removeTea(m *nodetest.Node, query string) call {
 	return call{"POST", setKey, fmt.Sprintf(`{"remove":"tea","context":%q}`, contextOf(m, setKey+query))}
 }
 
-func TestSecondCopyOfAnAddNeedsASecondRemove(t *testing.T) {
-	longtest.Heavy(t)
-	runOnFiveNodes(t, "a set", func(_ *testing.T, c *stagedCluster) {
-		c.CutApart(c.nodes[:1], c.nodes[1:])
-		call{"POST", setKey + alone, `{"add":"milk"}`}.wantSuccess(c.owners[0])
-		c.owners[0].Want(204, "POST", setKey+alone, `{"add":"tea"}`, numberedAttempt(1, 1)...)
-
-		c.other.Want(204, "POST", setKey+"?pw=2", `{"add":"tea"}`, numberedAttempt(1, 2)...)
-		removeTea(c.other, "?pr=2").wantSuccess(c.other)
-		c.wantAfterRepair(setKey, `["milk","tea"]`)
-
-		removeTea(c.owners[2], "?pr=all").wantSuccess(c.owners[2])
-		c.wantAfterRepair(setKey, `["milk"]`)
-	})
-}
-
 func TestSecondCopyOfARemoveNeedsAContext(t *testing.T) {
 	longtest.Heavy(t)
 	for hasContext, want := range map[bool]string{false: `[]`, true: `["tea"]`} {
@@ -48,11 +32,12 @@ func TestSecondCopyOfARemoveNeedsAContext(t *testing.T) {
 			}
 
 			c.CutApart(c.nodes[:1], c.nodes[1:])
-			c.owners[0].Want(204, "POST", setKey+alone, remove, numberedAttempt(1, 1)...)
+			sentAt := time.Now()
+			c.owners[0].Want(204, "POST", setKey+alone, remove, timedAttempt(sentAt, 1)...)
 			time.Sleep(time.Second)
 
 			call{"POST", setKey + "?pw=2", `{"add":"tea"}`}.wantSuccess(c.other)
-			c.other.Want(204, "POST", setKey, remove, numberedAttempt(1, 2)...)
+			c.other.Want(204, "POST", setKey, remove, timedAttempt(sentAt, 2)...)
 			c.wantAfterRepair(setKey, want)
 		})
 	}
