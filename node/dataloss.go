@@ -9,6 +9,7 @@ import (
 
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
@@ -167,6 +168,9 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 	o.RecordCorrupt = func(k storage.Key) {
 		n.repair.recovery.MarkCorrupt(k.Partition, k.Name)
 		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
+		if claims.IsClaim(k.Name) && n.view.Load() != nil { // Without a view, the store may still be opening.
+			n.dropCorruptID(k)
+		}
 	}
 	o.MetadataCorrupt = func() {
 		// No record is lost. The recovery raises the floor, which replaces the store's promises.
@@ -178,6 +182,16 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 		n.losses.ReportCorruption("hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
 	}
 	return o
+}
+
+// dropCorruptID quarantines the corrupt record of a stored request id. No operator can overwrite or delete that record, so
+// without another replica it would fail every backup. It does not block.
+func (n *Node) dropCorruptID(k storage.Key) {
+	n.store.Drop(storage.Drop{Key: k, Done: func(_ bool, err error) {
+		if err != nil {
+			n.log.Warn("could not remove a corrupt stored request id; the next scrub tries again", "partition", k.Partition, "err", err)
+		}
+	}})
 }
 
 // mayHaveConsistentTypes reports whether the ring lists a consistent bucket type. Before a ring is
