@@ -293,14 +293,23 @@ func TestLateCopyModelRefutesWiderRules(t *testing.T) {
 			return 0
 		})
 	}
+	// This rule would also drop the copy that is newer than the last write, if it has replaced none of the local values.
+	trustsSurvivors := func(r *recentWrites, k Key, before, other, merged vclock.Object) vclock.Object {
+		isReplaced := func(s vclock.Sibling) bool { return !merged.HasRequest(s.RequestID) }
+		if slices.ContainsFunc(before.Siblings, isReplaced) {
+			return r.withoutLateCopies(k, before, other, merged)
+		}
+		return ignoresTimes(r, k, before, other, merged)
+	}
 
 	for name, test := range map[string]struct {
 		rule   dropRule
 		faults copyFaults
 		want   string
 	}{
-		"any remembered write": {ignoresTimes, copyFaults{keepsNoMarkers: true}, "nothing is left"},
-		"any vanished write":   {needsNoProof, copyFaults{rollsBack: true}, "no put has replaced"},
+		"any remembered write":  {ignoresTimes, copyFaults{keepsNoMarkers: true}, "nothing is left"},
+		"a surviving successor": {trustsSurvivors, copyFaults{keepsNoMarkers: true}, "nothing is left"},
+		"any vanished write":    {needsNoProof, copyFaults{rollsBack: true}, "no put has replaced"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(50_000) {

@@ -28,6 +28,8 @@ const (
 
 	judgesFirstAttempt // The storing node also judges its own record for attempt 1 of a timed id, without a read.
 	refusesFutureIDs   // Not even attempt 1 is applied before the time in its id.
+	claimsEarlyIDs     // An attempt that arrives before the time in its id stores a claim.
+	readsEarlyClaims   // A retry with a timed id looks for such claims even after that time.
 
 	claimsIDs        // An attempt with an untimed id first stores the id and the time on a majority of the owners.
 	exemptsAttempt1  // Attempt 1 stores no claim.
@@ -92,9 +94,9 @@ func (m *model) mustClaim(isAttempt1 bool) bool {
 func (m *model) expectsRetry(isAttempt1 bool) bool { return m.id != unnumberedID && !isAttempt1 }
 
 // readsFirst reports whether an attempt asks other nodes before the node n applies it.
-func (m *model) readsFirst(n *node, isAttempt1 bool) bool {
+func (m *model) readsFirst(s *state, n *node, isAttempt1 bool) bool {
 	hasLoggedGap := m.follows(logsGaps) && n.record&^n.remembered != 0
-	return hasLoggedGap || m.mustClaim(isAttempt1) || m.expectsRetry(isAttempt1) && m.follows(readsMajority)
+	return hasLoggedGap || m.isEarly(s) || m.mustClaim(isAttempt1) || m.expectsRetry(isAttempt1) && m.follows(readsMajority)
 }
 
 // claim stores the attempt's claim on all owners but one, and dates the attempt by their earliest claim.
@@ -121,6 +123,26 @@ func (m *model) claim(s *state, a *attempt, unreached int) {
 	a.isRetry = a.since < s.now
 }
 
+func (m *model) isEarly(s *state) bool {
+	return m.id == timedID && s.now < idTime && m.follows(claimsEarlyIDs)
+}
+
+// claimEarly dates an attempt of a timed id by the claims of all owners but one, and stores its own claim there if it is early.
+func (m *model) claimEarly(s *state, a *attempt, unreached int) {
+	if !m.isEarly(s) {
+		a.since = idTime
+	}
+
+	for i := range owners {
+		if i != unreached && s.nodes[i].claims != 0 {
+			a.since, a.isRetry = periodStart, true
+		}
+		if i != unreached && m.isEarly(s) {
+			s.nodes[i].claims = 1 << periodStart
+		}
+	}
+}
+
 // release withdraws the claim of an attempt that has certainly stored nothing.
 func (s *state) release(a attempt) {
 	for i := range s.nodes {
@@ -142,6 +164,8 @@ func (m *model) begin(s *state, at, unreached int, isAttempt1 bool) (attempt, bo
 		if m.follows(distrustsRetries) {
 			a.since = periodStart
 		}
+	case m.isEarly(s), m.id == timedID && a.isRetry && m.follows(readsEarlyClaims):
+		m.claimEarly(s, &a, unreached)
 	case m.id == timedID && s.now < idTime:
 		if a.isRetry || m.follows(refusesFutureIDs) {
 			return a, false
@@ -149,7 +173,7 @@ func (m *model) begin(s *state, at, unreached int, isAttempt1 bool) (attempt, bo
 	case m.id == timedID && (a.isRetry || m.follows(judgesFirstAttempt)):
 		a.since = idTime
 	}
-	if !m.readsFirst(&s.nodes[at], isAttempt1) {
+	if !m.readsFirst(s, &s.nodes[at], isAttempt1) {
 		return a, true
 	}
 
@@ -174,6 +198,9 @@ func (m *model) commit(s *state, at int, a attempt) bool {
 	m.merge(s, at, a.base, false)
 	if n.record&s.copies != 0 || s.hasReapedCopy {
 		s.broken |= noRepeat
+	}
+	if firstCopy := s.copies & -s.copies; firstCopy != 0 && n.record&^s.copies > firstCopy {
+		s.broken |= sparesLaterWrites
 	}
 	if a.followsQuorum {
 		s.broken |= noCopyAfterQuorum

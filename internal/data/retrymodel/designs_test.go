@@ -9,6 +9,8 @@ const (
 	checkedClocks = timedIDs | judgesFirstAttempt | refusesFutureIDs
 	// claims gives every other id a time, so that the rules of timedIDs apply to it.
 	claims = timedIDs | claimsIDs | copiesClaims
+	// earlyClaims does the same for the timed ids of a fast clock.
+	earlyClaims = timedIDs | claimsEarlyIDs | readsEarlyClaims | copiesClaims
 
 	// These three designs store the ids beside each replica instead.
 	plainLog  = readsMajority | logsIDs
@@ -42,6 +44,7 @@ func TestDesignsKeepTheirLaws(t *testing.T) {
 		{"timed ids", timedIDs, timedID, allFaults, safety | firstLaws, 5},
 		{"timed ids after earlier writes", timedIDs, timedID, allFaults | earlierWrites | slowClock, safety | firstLaws, 5},
 		{"checked clocks", checkedClocks, timedID, allFaults | lateAttempt1 | fastClock, noRepeat | firstLaws, 5},
+		{"fast clocks", earlyClaims, timedID, allFaults&^slowCommits | fastClock, safety | firstIsAccepted, 4},
 		{"kept retries while no memory is lost", timedIDs | keepsRetries, timedID, lateMessages | slowCommits | lateAttempt1, countsOnce, 5},
 		{"claims", claims, idempotencyKey, allFaults, safety | firstLaws, 4},
 		{"claims with an unnumbered id", claims, unnumberedID, allFaults, safety | firstIsAccepted, 3},
@@ -125,6 +128,9 @@ func TestTimedIDsNeedEveryRule(t *testing.T) {
 				"an attempt at n1 asks the owners except n3"},
 		{"no verdict for attempt 1", checkedClocks &^ judgesFirstAttempt, timedID, lateAttempt1, noRepeat,
 			"an attempt at n1 asks the owners except n1; n1 stores another write; n2 merges n1; attempt 1 at n2"},
+		{"no search for early claims", earlyClaims &^ readsEarlyClaims, timedID, fastClock, noRepeat,
+			"an attempt at n1 asks the owners except n1; n1 stores another write; n2 merges n1; the time in the id comes; " +
+				"an attempt at n2 asks the owners except n1"},
 		{"no refusal of attempt 1 with a future id", checkedClocks &^ refusesFutureIDs, timedID, fastClock, noRepeat,
 			"attempt 1 at n1; n1 stores another write; n2 merges n1; the time in the id comes; " +
 				"an attempt at n2 asks the owners except n1"},
@@ -171,6 +177,10 @@ func TestSomeExceptionsRemain(t *testing.T) {
 			"an attempt at n1 asks the owners except n1; n2 merges n1; attempt 1 at n3"},
 		{"a slow clock looks like a late attempt 1", checkedClocks, timedID, slowClock, firstIsAccepted,
 			"n1 stores another write; n1 stores another write; the owners converge; attempt 1 at n2"},
+		{"a retry meets a write that has followed a hidden copy", timedIDs, timedID, 0, sparesLaterWrites,
+			"attempt 1 at n1; n2 stores another write; an attempt at n2 asks the owners except n1"},
+		{"a first attempt is overtaken after its claim", earlyClaims, timedID, fastClock | slowCommits, noRepeat,
+			"an attempt at n1 asks the owners except n1, and waits; an attempt at n2 asks the owners except n1; n2 stores another write; n1 merges n2; n1 commits the attempt"},
 		{"both sides of a partition forget their copies", timedIDs, timedID, 0, countsOnce,
 			"attempt 1 at n1; an attempt at n2 asks the owners except n1; n2 stores another write; the owners converge"},
 		{"the only node that knows the first copy restarts", timedIDs | keepsRetries, timedID, restarts, countsOnce,

@@ -33,6 +33,9 @@ const (
 	noCopyAfterQuorum
 	// countsOnce says that some node has found the duplicate when the owners converge on two copies.
 	countsOnce
+	// sparesLaterWrites says that no node applies a copy to a record with a write that has followed another copy. Without a
+	// context, the copy would replace or remove that write.
+	sparesLaterWrites
 	// firstIsAccepted says that a healthy cluster applies the first attempt.
 	firstIsAccepted
 	// firstIsFast says that a healthy cluster adds no read to the first attempt.

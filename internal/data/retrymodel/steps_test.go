@@ -102,7 +102,7 @@ func (p *stepper) writeAt(at int) {
 }
 
 func (p *stepper) attemptAt(at int, isAttempt1 bool, text string) {
-	reads := p.readsFirst(&p.from.nodes[at], isAttempt1)
+	reads := p.readsFirst(&p.from, &p.from.nodes[at], isAttempt1)
 	mustAccept := p.mustAccept(&p.from, at, isAttempt1)
 	choices := 1
 	if reads {

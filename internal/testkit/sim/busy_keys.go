@@ -201,7 +201,6 @@ func (k *busyKey) check(events keyEvents, counts map[string]int) {
 
 // judge returns the name under which a key with this final response is counted, or "" if the response is a violation.
 func (k *busyKey) judge(body string, once vclock.RequestID, events keyEvents) string {
-	isLastWriteWins := k.bucketType == lwwType
 	hasReturned := k.unwanted != "" && strings.Contains(body, k.unwanted)
 	isLost := !strings.Contains(body, k.want)
 	switch {
@@ -211,15 +210,8 @@ func (k *busyKey) judge(body string, once vclock.RequestID, events keyEvents) st
 		return countRight
 	case isLost && k.bucketType == ring.DefaultType:
 		return "" // With siblings, a duplicate replaces only what its context covers.
-	case hasReturned || !isLastWriteWins:
-		return events.explainDuplicate(once, isLastWriteWins)
-	}
-
-	// The second client's writes are forwarded too, so the duplicate that has won may be one of those.
-	for _, id := range events.writesAtSeveralNodes() {
-		if cause := events.explainDuplicate(id, isLastWriteWins); cause != "" {
-			return cause
-		}
+	case events.isBuriedDuplicate(once):
+		return countBuried
 	}
 	return ""
 }

@@ -188,7 +188,6 @@ func (r *busyRun) runOutage(kind outageKind, cases []busyCase) {
 	if o.restartsOwners {
 		for _, i := range o.owners[1:] {
 			r.c.crashNode(nil, i, false, o.rng) // With fsync, there is no loss to record.
-			r.log.recordRestart(r.c.machines[i].name)
 			r.c.startNode(i)
 		}
 	}

@@ -13,21 +13,16 @@ import (
 
 // A repeat is an attempt of a forwarded write that follows an attempt with an unknown outcome. This file checks two rules:
 //
-//  1. A repeat gets a dot only after its node has read a majority of the owners, none of which knew the write. This rule has no
+//  1. A repeat gets a dot only after its node has read a majority of the owners, none of which had the write. This rule has no
 //     exception, and applies even if no client notices the second dot.
-//  2. A key ends with the right value, unless one write has two dots and the replica calls show a documented cause.
+//  2. A key ends with the right value. The only exception is the unavoidable one of docs/decisions/0065, and the replica calls
+//     must show all of its conditions (see isBuriedDuplicate).
 //
 // The checker takes neither the status of a repeat nor an owner's ignorance on a node's word. It derives both from the calls.
 
 const (
 	ownerMajority     = ring.DefaultN/2 + 1
 	rememberedRetries = 64 // by one key
-)
-
-// These are the documented causes for which a write that was sent once can take effect twice.
-const (
-	causeMinority  = "excused: first attempt replaced and forgotten on a minority"
-	causeOverwrite = "excused: duplicate won as the last write"
 )
 
 // These counts show that the rules were put to the test.
@@ -37,6 +32,7 @@ const (
 	countRemembered  = "repeats recognized from the node's own memory"
 	countToldByOwner = "repeats recognized only from another owner's memory"
 	countTwoDots     = "writes with two dots"
+	countBuried      = "unavoidable: a key forgot one copy before it met the other"
 )
 
 // keyEvents holds the events of one key in the order of their starts.
@@ -128,37 +124,13 @@ func (events keyEvents) isRepeat(a appliedAttempt, attempts []appliedAttempt) bo
 	return slices.ContainsFunc(attempts, wasStored) || slices.ContainsFunc(events.filter(eventForward, a.id), wasInFlight)
 }
 
-// knowledge is what an owner must know about a write.
-type knowledge int
-
-const (
-	neverHeld         knowledge = iota // The log lacks hinted handoff, anti-entropy and lost replies, so the owner may still know.
-	heldBeforeRestart                  // The owner's object no longer shows the write, and its memory was cleared.
-	mustKnow
-)
-
-// knowledgeAt returns what the receiver of a call had to know about the call's write. A clock that covers the write's dot
-// is not enough, because an owner that gets only later objects never learns the request id.
-func (events keyEvents) knowledgeAt(call replicaEvent) knowledge {
-	result := neverHeld
-	for _, e := range events {
-		switch {
-		case e.to != call.to:
-		case e.kind == eventHold && e.end < call.start && len(dotsOf(e.object, call.id)) > 0:
-			result = mustKnow
-		case e.kind == eventRestart && e.end < call.end && result == mustKnow:
-			if events.hasOutgrown(call.id, call.end) {
-				result = heldBeforeRestart
-			}
-		}
-	}
-	return result
-}
-
-// hasOutgrown reports whether, before the given moment, later writes had removed the last trace of a write from some object.
-func (events keyEvents) hasOutgrown(id vclock.RequestID, moment int) bool {
-	return slices.ContainsFunc(events.attemptsOf(id), func(a appliedAttempt) bool {
-		return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool { return e.end < moment })
+// hadWrite reports whether the receiver of a call had committed an object whose history includes the call's write. That
+// owner must recognize the write or doubt its own memory, even if it has restarted or has only got later objects.
+func (events keyEvents) hadWrite(call replicaEvent) bool {
+	copies := events.copiesOf(call.id)
+	return slices.ContainsFunc(events, func(e replicaEvent) bool {
+		isIncluded := func(a appliedAttempt) bool { return e.object.Clock.Covers(a.dot) }
+		return e.kind == eventHold && e.to == call.to && e.end < call.start && slices.ContainsFunc(copies, isIncluded)
 	})
 }
 
@@ -202,10 +174,10 @@ func (events keyEvents) objectionTo(a appliedAttempt) string {
 		return "without reading a majority of the owners"
 	}
 
-	// A further reply may arrive after the read has returned, so one owner that knows the write proves nothing.
-	ignorant := slices.DeleteFunc(reads, func(e replicaEvent) bool { return e.wasFound || events.knowledgeAt(e) == mustKnow })
+	// A further reply may arrive after the read has returned, so one owner that has the write proves nothing.
+	ignorant := slices.DeleteFunc(reads, func(e replicaEvent) bool { return e.wasFound || events.hadWrite(e) })
 	if ignorant.countReceivers() < ownerMajority {
-		return "although the majority that it read knew another attempt"
+		return "although the majority that it read had another attempt"
 	}
 	return ""
 }
@@ -242,49 +214,31 @@ func (events keyEvents) copiesOf(id vclock.RequestID) []appliedAttempt {
 	return slices.DeleteFunc(events.attemptsOf(id), func(a appliedAttempt) bool { return !a.hasDot() })
 }
 
-// explainDuplicate returns the documented cause for which the write has taken effect twice, or "" if there is none.
-func (events keyEvents) explainDuplicate(id vclock.RequestID, isLastWriteWins bool) string {
+// isBuriedDuplicate reports whether the history of a write is the counterexample in which a partition holds back a copy:
+//
+//  1. The write has two copies, and the majority that was read for the later one had neither.
+//  2. One side has written the key until the key no longer showed its copy, and before that side met the other copy.
+//  3. A plain key has no write on that side that is newer than the other copy. An owner's memory would otherwise drop that copy.
+//
+// The owners' memory always finds the copy of an increment, because the outages restart no owner that has the only copy.
+func (events keyEvents) isBuriedDuplicate(id vclock.RequestID) bool {
 	copies := events.copiesOf(id)
 	slices.SortFunc(copies, func(a, b appliedAttempt) int { return cmp.Compare(a.sent, b.sent) })
 	if len(copies) < 2 || slices.ContainsFunc(copies[1:], func(a appliedAttempt) bool { return events.objectionTo(a) != "" }) {
-		return ""
-	}
-
-	first := copies[0]
-	for _, repeat := range copies[1:] {
-		switch {
-		case events.wasForgottenWithout(first, repeat) && !events.mustDropLateCopy(first, repeat):
-			return causeMinority
-		case isLastWriteWins && (events.hasOverwritten(first, repeat) || events.hasOverwritten(repeat, first)):
-			return causeOverwrite
-		}
-	}
-	return ""
-}
-
-// wasForgottenWithout reports whether a replica has replaced and forgotten the copy a before it met the other copy.
-func (events keyEvents) wasForgottenWithout(a, other appliedAttempt) bool {
-	return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool { return !e.object.Clock.Covers(other.dot) })
-}
-
-// mustDropLateCopy reports whether the successors of the copy a are newer than the other copy. An
-// owner's memory then recognizes the other copy, unless the key is a data type.
-func (events keyEvents) mustDropLateCopy(a, other appliedAttempt) bool {
-	if crdt.TypeOf(other.object) != crdt.None {
 		return false
 	}
 
-	return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool {
-		return !e.object.Clock.Covers(other.dot) && e.object.LatestTime() > other.object.LatestTime()
-	})
-}
+	return slices.ContainsFunc(copies[1:], func(repeat appliedAttempt) bool {
+		forgetful := slices.DeleteFunc(events.objectsThatForgot(copies[0]), func(e replicaEvent) bool { return e.object.Clock.Covers(repeat.dot) })
+		isNewer := func(e replicaEvent) bool { return e.object.LatestTime() > repeat.object.LatestTime() }
 
-// hasOverwritten reports whether the copy late has replaced a write that was stored after the copy early, on a node that did not
-// have to know the copy early. All last-write-wins anomalies of docs/decisions/0021 start in this way.
-func (events keyEvents) hasOverwritten(late, early appliedAttempt) bool {
-	return events.knowledgeAt(late.replicaEvent) != mustKnow && slices.ContainsFunc(events, func(e replicaEvent) bool {
-		isBetween := e.kind == eventApply && early.end < e.end && e.end < late.end
-		return isBetween && e.id != late.id && slices.ContainsFunc(dotsOf(e.object, e.id), late.object.Clock.Covers)
+		switch crdt.TypeOf(repeat.object) {
+		case crdt.Counter:
+			return false
+		case crdt.None:
+			return len(forgetful) > 0 && !slices.ContainsFunc(forgetful, isNewer)
+		}
+		return len(forgetful) > 0
 	})
 }
 

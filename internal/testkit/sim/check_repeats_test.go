@@ -67,8 +67,6 @@ func (s *repeatScript) run(t *testing.T, step string) {
 		for _, to := range receivers {
 			s.add(replicaEvent{kind: eventRead, from: node, to: to, id: onceID, wasFound: verb == "find"})
 		}
-	case "restart":
-		s.add(replicaEvent{kind: eventRestart, from: node, to: node})
 	default:
 		t.Fatalf("the step %q is unknown", step)
 	}
@@ -92,13 +90,14 @@ var forgetSteps = strings.Repeat("write n1;", busyWrites)
 func TestCheckRepeats(t *testing.T) {
 	const (
 		unread = "without reading a majority"
-		known  = "knew another attempt"
+		known  = "had another attempt"
 		spread = firstSteps + "replicate n1 n3;"
 	)
 	for _, test := range []struct {
-		name, steps             string
-		isLastWriteWins         bool
-		violation, cause, count string
+		name, steps      string
+		isLastWriteWins  bool
+		violation, count string
+		isBuried         bool
 	}{
 		{name: "one attempt", steps: firstSteps + forgetSteps},
 		{name: "an attempt after a refusal", steps: "forward n1; refuse n1; forward n2; store n2"},
@@ -119,22 +118,15 @@ func TestCheckRepeats(t *testing.T) {
 		{name: "a third reply", steps: firstSteps + "read n5 n2 n3; find n5 n1; repeat n5", count: countStored},
 		{name: "replicated after the read", steps: firstSteps + "read n5 n2 n3; replicate n1 n3; repeat n5", count: countStored},
 
-		{name: "a minority", steps: firstSteps + forgetSteps + repeatSteps, cause: causeMinority},
+		{name: "a minority", steps: firstSteps + forgetSteps + repeatSteps, isBuried: true},
 		{name: "a minority, after the repeat", steps: firstSteps + repeatSteps + forgetSteps},
-		{name: "a majority has only later objects", steps: firstSteps + forgetSteps + "replicate n1 n2 n3;" + repeatSteps, cause: causeMinority},
+		{name: "a majority has only later objects", steps: firstSteps + forgetSteps + "replicate n1 n2 n3;" + repeatSteps, violation: known},
 		{name: "a minority, with a last write after the repeat", steps: firstSteps + forgetSteps + repeatSteps + "write n1"},
 		{name: "63 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 63)},
 		{name: "64 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 64)},
 		{name: "64 retries after the copies met", steps: firstSteps + repeatSteps + "replicate n1 n2;" + strings.Repeat("retry n2;", 64)},
 		{name: "a repeat without its marker", steps: firstSteps + "forward n2; read n2 n2 n3; store n2;" + strings.Repeat("write n2;", 70)},
-		{name: "a restart", steps: spread + forgetSteps + "restart n3;" + repeatSteps, cause: causeMinority},
-		{name: "another owner's restart", steps: spread + forgetSteps + "restart n2;" + repeatSteps, violation: known},
-		{name: "a restart with the write on disk", steps: spread + "restart n3;" + repeatSteps, violation: known},
-		{name: "a restart after the repeat", steps: spread + forgetSteps + repeatSteps + "restart n3", violation: known},
-		{name: "a late overwrite", steps: "forward n1;" + repeatSteps + "write n1; store n1", isLastWriteWins: true, cause: causeOverwrite},
-		{name: "a late sibling", steps: "forward n1;" + repeatSteps + "write n1; store n1"},
-		{name: "a late attempt that overwrites nothing", steps: "forward n1;" + repeatSteps + "write n2; store n1", isLastWriteWins: true},
-		{name: "a late overwrite that knew the repeat", steps: "forward n1;" + repeatSteps + "replicate n2 n1; write n1; store n1", isLastWriteWins: true},
+		{name: "a late overwrite", steps: "forward n1;" + repeatSteps + "write n1; store n1", isLastWriteWins: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			events := scriptedEvents(t, test.steps, test.isLastWriteWins)
@@ -144,8 +136,8 @@ func TestCheckRepeats(t *testing.T) {
 			if (violation == "") != (test.violation == "") || !strings.Contains(violation, test.violation) {
 				t.Errorf("the violation is %q, want %q:%v", violation, test.violation, events)
 			}
-			if cause := events.explainDuplicate(onceID, test.isLastWriteWins); cause != test.cause {
-				t.Errorf("the cause is %q, want %q", cause, test.cause)
+			if got := events.isBuriedDuplicate(onceID); got != test.isBuried {
+				t.Errorf("the duplicate counts as unavoidable: %t", got)
 			}
 			if test.count != "" && counts[test.count] != 1 {
 				t.Errorf("the counts are %v, want 1 for %q", counts, test.count)
@@ -160,12 +152,12 @@ func TestJudgeBusyKey(t *testing.T) {
 		{"put", firstSteps, `"last"`, countRight},
 		{"put", firstSteps + forgetSteps, `["last","once"]`, ""},
 		{"put", minority, `"last"`, countRight},
-		{"put", minority, `["last","once"]`, causeMinority},
+		{"put", minority, `["last","once"]`, countBuried},
 		{"put", minority, `"once"`, ""},
 		{"put-then-delete", firstSteps, "not found", countRight},
 		{"put-then-delete", firstSteps, `"once"`, ""},
-		{"lww-put", minority, `"once"`, causeMinority},
-		{"lww-delete", minority, "not found", causeMinority},
+		{"lww-put", minority, `"once"`, countBuried},
+		{"lww-delete", minority, "not found", countBuried},
 		{"lww-delete", firstSteps + forgetSteps + "repeat n5", "not found", ""},
 		{"set-remove", firstSteps + repeatSteps, `["first"]`, ""},
 	} {

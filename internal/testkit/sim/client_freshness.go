@@ -65,7 +65,7 @@ func (s *freshnessClient) runSteps(t *freshnessTrial) {
 		header.Set(contextHeader, t.steps[0].Header.Get(contextHeader))
 	}
 	if s.rng.IntN(2) == 0 {
-		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", t.key))
+		header.Set("X-Cartwheel-Request-Id", s.c.timedID(1))
 		header.Set("X-Cartwheel-Attempt", "1")
 	}
 

@@ -49,6 +49,10 @@ func (s *replaceClient) run(until time.Time) {
 		seed, name := s.rng.Uint64(), fmt.Sprint("abandoned", s.keys)
 		delayed.Go(func() { s.abandonAndOverwrite(name, rand.New(rand.NewPCG(seed, 0))) })
 		idHeader := []string{"X-Cartwheel-Request-Id", "Idempotency-Key"}[s.rng.IntN(2)]
+		id := fmt.Sprintf("%032x", s.keys)
+		if s.keys%2 == 0 {
+			id = s.c.timedID(uint64(s.keys))
+		}
 		var previous int // the machine of the previous attempt
 		attempt := func(n int, quorums string) func() *write {
 			via := s.rng.IntN(len(s.c.machines))
@@ -57,7 +61,7 @@ func (s *replaceClient) run(until time.Time) {
 				via = (via + 1) % len(s.c.machines)
 			}
 			previous = via
-			return s.prepare(via, k.name, "earlier", quorums, map[string]string{idHeader: fmt.Sprintf("%032x", s.keys), "X-Cartwheel-Attempt": fmt.Sprint(n)})
+			return s.prepare(via, k.name, "earlier", quorums, map[string]string{idHeader: id, "X-Cartwheel-Attempt": fmt.Sprint(n)})
 		}
 		sendLater := func(send func() *write) {
 			delay := time.Duration(s.rng.IntN(1<<s.rng.IntN(13))) * time.Millisecond

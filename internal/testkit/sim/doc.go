@@ -121,9 +121,9 @@
 // until the key has forgotten it (busy_keys.go). No client retries. The simulation records the calls of coordinators to replicas
 // (replica_log.go), and checks two invariants (check_repeats.go):
 //
-//   - A node stores a repeat of a forwarded write only after it has read a majority of the owners, none of which knew the write.
-//   - The replaced write does not return, and the last write stays. The exceptions in docs/concepts/guarantees.md are counted,
-//     but only if a write has two dots, the first invariant holds for that write, and the calls show the exception's cause.
+//   - A node stores a repeat of a forwarded write only after it has read a majority of the owners, none of which had the write.
+//   - The replaced write does not return, and the last write stays. The one unavoidable exception is counted, if the calls
+//     show that a partition hid the first copy from the majority until its own side had forgotten that copy.
 //
 // # Flapping links
 //

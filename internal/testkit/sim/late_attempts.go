@@ -250,7 +250,7 @@ func (l *lateAttempts) pause() {
 func (l *lateAttempts) writeAll(k *lateKey) bool {
 	for _, w := range k.writes {
 		method, path, body, header := http.MethodPut, k.path, w.value, jsonHeader.Clone()
-		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", l.ids.Add(1)))
+		header.Set("X-Cartwheel-Request-Id", l.c.timedID(uint64(l.ids.Add(1))))
 		switch {
 		case w.value == "":
 			method, path = http.MethodDelete, strings.Replace(path, "/datatypes/", "/keys/", 1)

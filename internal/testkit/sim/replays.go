@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -159,14 +160,30 @@ func (k *replayedKey) fill() {
 	k.oldWrites, k.value = acknowledged, k.read()
 }
 
-// newID returns the header of a timed id, of a random id or of an idempotency key.
+// timedID returns a request id with the present time.
+func (c *Cluster) timedID(serial uint64) string {
+	var random vclock.RequestID
+	binary.BigEndian.PutUint64(random[8:], serial)
+	return fmt.Sprintf("%x", vclock.TimedRequestID(c.onNodeClocks(time.Now()), random))
+}
+
+// newID returns the header of a timed id, of a random id or of an idempotency key. An empty X-Cartwheel-Attempt asks for numbers.
 func (k *replayedKey) newID() http.Header {
 	random := (&kvClient{rng: k.rng}).randomRequestID()
-	switch k.rng.IntN(3) {
-	case 0:
-		timed := vclock.TimedRequestID(k.c.onNodeClocks(time.Now()), random)
-		return http.Header{"X-Cartwheel-Request-Id": {fmt.Sprintf("%x", timed)}, "X-Cartwheel-Attempt": nil}
-	case 1:
+	numbered := func(id vclock.RequestID) http.Header {
+		return http.Header{"X-Cartwheel-Request-Id": {fmt.Sprintf("%x", id)}, "X-Cartwheel-Attempt": nil}
+	}
+
+	now := k.c.onNodeClocks(time.Now())
+	switch k.rng.IntN(6) {
+	case 0, 1:
+		return numbered(vclock.TimedRequestID(now, random))
+	case 2:
+		clockError := time.Duration(k.rng.Int64N(int64(20 * time.Second)))
+		return numbered(vclock.TimedRequestID(now.Add(clockError), random))
+	case 3:
+		return numbered(random)
+	case 4:
 		return http.Header{"X-Cartwheel-Request-Id": {fmt.Sprintf("%x", random)}}
 	}
 	return http.Header{"Idempotency-Key": {fmt.Sprintf("event-%x", random[:4])}}
@@ -186,11 +203,11 @@ func (k *replayedKey) replay() {
 	}
 }
 
-// send sends an attempt to a random node. Only a write with a timed id has attempt numbers.
+// send sends an attempt to a random node.
 func (k *replayedKey) send(w oldWrite, attempt int) nodetest.Response {
 	header := w.id.Clone()
 	header.Set("Content-Type", "application/json")
-	if _, isTimed := w.id["X-Cartwheel-Attempt"]; isTimed {
+	if _, isNumbered := w.id["X-Cartwheel-Attempt"]; isNumbered {
 		header.Set("X-Cartwheel-Attempt", fmt.Sprint(attempt))
 	}
 

@@ -19,10 +19,9 @@ const (
 	eventApply   eventKind = "apply"   // a store has assigned a dot to a write, or has recognized the write
 	eventHold    eventKind = "hold"    // an owner has confirmed that it has committed an object
 	eventRead    eventKind = "read"    // an owner has replied to a read that asks about a write
-	eventRestart eventKind = "restart" // a node has lost its memory
 )
 
-// replicaEvent is a call from a coordinator to a replica, or a restart.
+// replicaEvent is a call from a coordinator to a replica.
 type replicaEvent struct {
 	kind     eventKind
 	from, to string // node names
@@ -88,17 +87,6 @@ func (l *replicaLog) eventsOf(key string) (events []replicaEvent) {
 		}
 	}
 	return events
-}
-
-// recordRestart adds the restart of a node to the events of all keys.
-func (l *replicaLog) recordRestart(node string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ticks++
-	restart := &replicaEvent{kind: eventRestart, from: node, to: node, start: l.ticks, end: l.ticks, at: time.Now()}
-	for key, events := range l.events {
-		l.events[key] = append(events, restart)
-	}
 }
 
 // timeUntilForwarded is enough for the reads and pings that precede a forwarded write on healthy links.
