@@ -67,8 +67,8 @@ func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 // dueTime returns the time that must lie Config.After in the past before o may be reaped.
 //
 // Reaping also discards a key's request ids, and a client may retry a write with an Idempotency-Key
-// much later. A record with such a write is therefore kept for a day. A linearizable key is kept for
-// as long as its request table has an entry.
+// much later. A write that the PreviousRelease has stored has no claim, so a record with such a write
+// is kept for a day. A linearizable key is kept for as long as its request table has an entry.
 func (b Bucket) dueTime(o vclock.Object) int64 {
 	if register.Is(o) {
 		return max(b.deadFrom(o), register.KeepUntil(o))

@@ -49,12 +49,10 @@ var availabilityProbes = map[string][]probe{
 		{bucketType: "sets", stored: probeSetAdd, send: updateProbe(probeSetAdd)},
 		{bucketType: "maps", send: updateProbe(probeMapUpdate)},
 	},
-	"Retry the write of a value": {{stored: probeValue, send: probeTarget.retryPut}, {send: probeTarget.retryPut}},
-	"PUT on `/v1` paths with an `Idempotency-Key` and no context": {
+	"Retry a write": {{stored: probeValue, send: probeTarget.retryPut}, {send: probeTarget.retryPut}},
+	"Write with a random id or an `Idempotency-Key`": {
 		{isOnlyV1: true, stored: probeValue, send: probeTarget.putWithIdempotencyKey},
 		{isOnlyV1: true, send: probeTarget.putWithIdempotencyKey},
-	},
-	"PUT with an `Idempotency-Key` and a context": {
 		{stored: probeValue, send: probeTarget.putWithIdempotencyKeyAndContext},
 	},
 	"Read a value, counter, set or map": {
