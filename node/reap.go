@@ -36,7 +36,7 @@ func (n *Node) openReapState() error {
 // reapRules returns the properties of a key's bucket that decide when its records are reaped.
 func (n *Node) reapRules(name string) (b reap.Bucket) {
 	if claims.IsClaim(name) {
-		return reap.Bucket{MaxTTL: claims.Period}
+		return reap.Bucket{MaxTTL: claims.Period, HoldsIDs: true}
 	}
 	if key, err := ring.ParseName(name); err == nil {
 		bucket := n.props.Set().Bucket(key.Type, key.Bucket)

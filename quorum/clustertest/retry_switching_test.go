@@ -1,8 +1,8 @@
 package clustertest
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 func isSwitching(m *nodetest.Node) bool { return m.View().Ring.Stage() == ring.StageSwitching }
@@ -68,16 +69,12 @@ func TestRetryKeepsALaterWriteDuringTheReturnToATotalN(t *testing.T) {
 			return slices.Contains(owners, ahead[0].View().Self) && slices.Contains(owners, ahead[1].View().Self)
 		})]
 
-		id := []string{"Content-Type", "text/plain", "X-Cartwheel-Request-Id", strings.Repeat("1", 32), "X-Cartwheel-Attempt"}
+		timedID := fmt.Sprintf("%x", vclock.TimedRequestID(time.Now(), vclock.RequestID{}))
+		id := []string{"Content-Type", "text/plain", "X-Cartwheel-Request-Id", timedID, "X-Cartwheel-Attempt"}
 		behind[0].Want(204, "PUT", path, "earlier", append(id, "1")...)
 		ahead[0].Want(204, "PUT", path, "later", "Content-Type", "text/plain")
 
-		// The retry is refused, unless this zone also has most owners of its id.
-		retry, err := ahead[0].Request("PUT", path, "earlier", append(id, "2")...)
-		nodetest.Must(t, err)
-		if retry.Status != 503 {
-			nodetest.WantContains(t, retry, "may be a retry")
-		}
+		nodetest.WantContains(t, ahead[0].Want(204, "PUT", path, "earlier", append(id, "2")...), "may be a retry")
 
 		read, err := ahead[0].Request("GET", path, "")
 		nodetest.Must(t, err)

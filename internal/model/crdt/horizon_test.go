@@ -59,3 +59,17 @@ func TestLedgerShowsOnlyItsLatestUpdates(t *testing.T) {
 		t.Error("the ledger must show exactly the updates that it has")
 	}
 }
+
+// Retries have places of their own, so an old retry in the ledger does not show that all later updates are there.
+func TestOldRetryVouchesForNoLaterUpdates(t *testing.T) {
+	r := newReplica(t, Counter, 1)
+	r.apply(`1`, withID(1), func(u *Update) { u.Retry = true })
+	r.at(time.Minute)
+	for range ledgerOperations + 1 {
+		r.apply(`1`)
+	}
+
+	if RemembersUpdatesSince(r.record.Object, startTime.Add(time.Second).UnixMilli()) {
+		t.Error("a full ledger claims to have all updates")
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cartwheel/internal/data/claims"
 	"cartwheel/internal/model/register"
 	"cartwheel/vclock"
 )
@@ -20,8 +19,8 @@ type recordCounts struct {
 }
 
 // addObject adds n to the count of tombstones or of expiring records, if o is one of those.
-func (c *recordCounts) addObject(name string, o vclock.Object, n int64) {
-	if claims.IsClaim(name) && !o.Missing() {
+func (c *recordCounts) addObject(holdsID bool, o vclock.Object, n int64) {
+	if holdsID && !o.Missing() {
 		c.IDs += n
 	}
 
@@ -134,12 +133,14 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 	if !mayBecomeReapable(before) && !mayBecomeReapable(after) {
 		return
 	}
+
+	holdsID := c.bucketOf(name).HoldsIDs
 	c.updatePartition(partition, func(t *partitionCounts) {
-		if t.Counts.addObject(name, before, -1); t.Counted && t.Counts.Tombstones == 0 {
+		if t.Counts.addObject(holdsID, before, -1); t.Counted && t.Counts.Tombstones == 0 {
 			t.Earliest.Deleted, t.candidates.unlisted.Deleted = never, never
 		}
-		t.Counts.addObject(name, after, 1)
-		t.scanCounts.addObject(name, before, -1)
+		t.Counts.addObject(holdsID, after, 1)
+		t.scanCounts.addObject(holdsID, before, -1)
 		t.candidates.remove(name)
 		delete(t.selected, name)
 		c.addLocked(t, name, after)
@@ -149,9 +150,10 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 // addLocked adds an object to the scan counts and the candidates of its partition.
 func (c *Counts) addLocked(t *partitionCounts, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
-		e := c.bucketOf(name).earliestReapTimesOf(o)
+		bucket := c.bucketOf(name)
+		e := bucket.earliestReapTimesOf(o)
 		e.Due = min(e.Due, recheckTime(o, 0))
-		t.scanCounts.addObject(name, o, 1)
+		t.scanCounts.addObject(bucket.HoldsIDs, o, 1)
 		c.addCandidateLocked(t, name, e)
 	}
 }

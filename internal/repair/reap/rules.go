@@ -21,6 +21,7 @@ const (
 type Bucket struct {
 	LastWriteWins bool          // reads return only the newest sibling
 	MaxTTL        time.Duration // the longest lifetime that any value of the bucket has had, or 0 if unknown
+	HoldsIDs      bool          // the records are stored request ids, which are counted for their limit
 }
 
 // writeTime returns when a sibling was written, in Unix milliseconds.

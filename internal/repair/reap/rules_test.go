@@ -63,7 +63,7 @@ func TestCountsMatchTheStore(t *testing.T) {
 		change()
 		var want recordCounts
 		for _, o := range store {
-			if want.addObject("", o, 1); !o.Missing() && (Bucket{}).deadFrom(o) < c.forPartition(7).Earliest.Due {
+			if want.addObject(false, o, 1); !o.Missing() && (Bucket{}).deadFrom(o) < c.forPartition(7).Earliest.Due {
 				t.Fatalf("%+v is due before %d", o, c.forPartition(7).Earliest.Due)
 			}
 		}
