@@ -253,3 +253,19 @@ func TestRepeatIsRefusedByARecordThatMayHideItsWrite(t *testing.T) {
 		}
 	}
 }
+
+// A merge can bring the clock of a write without any new sibling, if that write was replaced by a value that the store has.
+func TestClockWithoutANewSiblingIsAGap(t *testing.T) {
+	g := newGapTrial(t, 4, 10_000)
+	g.useNewKey("plain", false)
+	g.write(0, func(int) bool { return false })
+
+	s := g.stores[0]
+	o := mustGet(t, s, g.key)
+	o.Clock = o.Clock.Join(vclock.Clock{{Actor: vclock.Actor{Run: 99, Epoch: 1}, Counter: 1}})
+	mustMerge(t, s, g.key, o)
+
+	if !s.MayHaveForgotten(g.key, g.writes[0].millis) {
+		t.Error("the store vouches for a write that it has never seen")
+	}
+}

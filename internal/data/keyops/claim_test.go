@@ -229,3 +229,11 @@ func TestClaimNeedsTheTime(t *testing.T) {
 
 	f.op(Put, "1", idempotent("k")).wantCode(NotReady)
 }
+
+func TestWriteFailsWithTheErrorOfItsClaim(t *testing.T) {
+	f := newFixture(t, ring.DefaultType)
+	failPuts(f.storeIDs(), quorum.ErrTimeout)
+
+	f.op(Put, "1", idempotent("k")).wantError(quorum.ErrTimeout)
+	f.op(Get, "").wantValues()
+}

@@ -3,6 +3,8 @@ package crdt
 import (
 	"testing"
 	"time"
+
+	"cartwheel/vclock"
 )
 
 // forBothOrders runs a test twice, so that each of the replicas a and b has the lower dots once.
@@ -221,4 +223,65 @@ func TestLimitsOfRemovingCopies(t *testing.T) {
 		b.merge(c)
 		wantMerged(a, b, missing)
 	})
+}
+
+// withoutLists makes the replica's state look as if the PreviousRelease had written it.
+func (r *testReplica) withoutLists() {
+	s := r.state()
+	for i := range s.ledger {
+		s.ledger[i].replaced = nil
+	}
+	r.record.Object.Siblings[0].Value = s.encode()
+}
+
+func TestCopyWithoutAListMayStandForAnyEarlierOperation(t *testing.T) {
+	const add, remove = `{"add":"tea"}`, `{"remove":"tea"}`
+	for name, test := range map[string]struct {
+		hasEarlierAdd bool
+		pause         time.Duration
+		want          string
+	}{
+		"no earlier operation": {false, time.Second, `[]`},
+		"an earlier add":       {true, time.Second, `["tea"]`},
+		"a forgotten add":      {true, ledgerAge + time.Second, `["tea"]`},
+	} {
+		forBothOrders(t, name, Set, func(a, b, _ *testReplica) {
+			if test.hasEarlierAdd {
+				a.apply(add, withID(2))
+			}
+			a.at(test.pause).apply(add, withID(1))
+			a.withoutLists()
+			b.at(test.pause).apply(add, withID(1))
+			b.apply(remove)
+			wantMerged(a, b, test.want)
+		})
+	}
+}
+
+func TestEqualOperationsWithoutIDsAreNoCopies(t *testing.T) {
+	withoutID := func(u *Update) { u.RequestID = vclock.RequestID{} }
+	forBothOrders(t, "adds", Set, func(a, b, _ *testReplica) {
+		a.apply(`{"add":"tea"}`, withoutID)
+		b.apply(`{"add":"tea"}`, withoutID)
+		b.apply(`{"remove":"tea"}`)
+		wantMerged(a, b, `["tea"]`)
+	})
+}
+
+func TestListsSurviveAJoinAndSpareDeferredRemovals(t *testing.T) {
+	r := newReplica(t, Set, 1)
+	r.apply(`{"add":"tea"}`)
+	listed := r.state()
+	r.withoutLists()
+
+	deferred := deferredRemoval{path: path(nil).withElement(""), through: vclock.Dot{Actor: vclock.Actor{Run: 9, Epoch: 1}, Counter: 1}}
+	for _, s := range []*state{join(listed, r.state()), join(r.state(), listed)} {
+		s.deferred = []deferredRemoval{deferred}
+		decoded := mustDecode(t, Set, s.encode())
+
+		_, isKnown := decoded.ledger[0].replacedAt(nil)
+		if !isKnown || len(decoded.deferred) != 1 || decoded.deferred[0].through != deferred.through {
+			t.Errorf("the state decodes to %+v", decoded)
+		}
+	}
 }
