@@ -95,6 +95,7 @@ func (s *replaceClient) prepare(via int, key, value, quorums string, header map[
 		switch {
 		case status == http.StatusNoContent && err == nil:
 			return &write{start: start, acked: time.Now(), receipt: receipt, description: description}
+		case status == http.StatusConflict && s.c.plan.reaps: // A timed retry is older than the short delay of reaping.
 		case status != 0 && status != http.StatusServiceUnavailable:
 			s.c.t.Errorf("%s: status %d, error %v", description, status, err)
 		}
