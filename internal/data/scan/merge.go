@@ -260,15 +260,17 @@ func (m *merger) popCopies(name string) {
 	}
 }
 
-// mayLackTombstone reports whether an owner may have sent no copy of the current name because its
-// tombstone has been reaped since the other copies were read.
+// mayLackTombstone reports whether a tombstone of the current name may have been reaped since some of its
+// copies were read. An owner has then sent no copy, or a later object that does not replace the deleted value.
 func (m *merger) mayLackTombstone(name string) bool {
 	if !slices.ContainsFunc(m.copies, func(c replicaCopy) bool { return c.mode.hasDeleted() }) {
 		return false
 	}
 
 	p := m.r.partitionOf(name)
-	return !m.r.isOnAllOwners(p, m.copies) && m.r.hasReapedSinceStart(p)
+	differs := func(c replicaCopy) bool { return c.payload != m.copies[0].payload }
+	isUnanimous := m.r.isOnAllOwners(p, m.copies) && !slices.ContainsFunc(m.copies[1:], differs)
+	return !isUnanimous && m.r.hasReapedSinceStart(p)
 }
 
 // pushSource adds a source that has received a new page to the heap.
