@@ -69,6 +69,9 @@ func (r *Row) HasWriteBeyond(read vclock.Object) bool {
 		return false
 	}
 
+	if !r.HasValues {
+		read = stripValues(read)
+	}
 	merged, _ := vclock.MergeOrLater(read, r.Object)
 	return merged.Digest() != read.Digest()
 }
@@ -176,10 +179,13 @@ func mergeCopies(name string, copies []replicaCopy) (Row, error) {
 		}
 
 		row.HasValues = row.HasValues && hasValues
-		if i == 0 {
+		switch {
+		case i == 0:
 			row.Object = o
-		} else {
+		case row.HasValues:
 			row.Object, _ = vclock.MergeOrLater(row.Object, o)
+		default:
+			row.Object, _ = vclock.MergeOrLater(stripValues(row.Object), stripValues(o))
 		}
 	}
 	return row, nil
@@ -207,12 +213,16 @@ func (c replicaCopy) decode() (o vclock.Object, hasValues bool, err error) {
 
 // appendVersions appends an object without its values. That is enough to merge the replicas of a
 // key, and to decide whether a read would return a value.
-func appendVersions(dst []byte, o vclock.Object) []byte {
+func appendVersions(dst []byte, o vclock.Object) []byte { return stripValues(o).Append(dst) }
+
+// stripValues returns o without its values. Merge such an object only with another one, because a
+// sibling with its value and the same sibling without it would count as two.
+func stripValues(o vclock.Object) vclock.Object {
 	stripped := o
 	stripped.Siblings = make([]vclock.Sibling, len(o.Siblings))
 	for i, s := range o.Siblings {
 		s.ContentType, s.Meta, s.Value = "", nil, nil
 		stripped.Siblings[i] = s
 	}
-	return stripped.Append(dst)
+	return stripped
 }
