@@ -58,6 +58,10 @@ func (r *Renderer) RenderRows(ctx context.Context, lister scan.Lister, q scan.Qu
 			return visit(row.Key, &read.Result)
 		}
 
+		if err := row.LoadIfUnconfirmed(ctx, read.OwnersRead, lister, q); err != nil {
+			return err
+		}
+
 		merged, wasMissed, err := row.AddTo(ctx, read.Object, lister, q)
 		switch {
 		case err != nil:

@@ -48,6 +48,17 @@ func (r *Row) CanReplaceRead(now time.Time, levels ...quorum.Level) bool {
 	return r.agreeing == r.owners || !slices.ContainsFunc(levels, needsMoreOwners)
 }
 
+// LoadIfUnconfirmed loads the object of a row that has only its key, unless a quorum read that has reached
+// the given number of owners must have included one of the equal replicas. Call it before AddTo.
+func (r *Row) LoadIfUnconfirmed(ctx context.Context, ownersRead int, lister Lister, q Query) (err error) {
+	hasOnlyKey := r.agreeing > 0 && r.Object.Missing()
+	if hasOnlyKey && r.agreeing+ownersRead <= r.owners {
+		r.Object, err = lister.Load(ctx, q, r.Key)
+		r.HasValues = true
+	}
+	return err
+}
+
 // AddTo merges the row of a read of q into the result of a quorum read, which does not see hints and
 // may have used fewer owners. It reports whether that result has lacked a write.
 func (r *Row) AddTo(ctx context.Context, read vclock.Object, lister Lister, q Query) (merged vclock.Object, wasMissed bool, err error) {
