@@ -149,6 +149,9 @@ func (w *Watcher) takePart(g *group) (bytes int) {
 // Zone returns the zone of a local feed, and "" for a feed of all zones.
 func (w *Watcher) Zone() string { return w.state.cursor.zone }
 
+// IsListing reports whether further existing keys may follow the last update.
+func (w *Watcher) IsListing() bool { return w.state.cursor.listing }
+
 // Close ends the watcher. It may be called more than once.
 func (w *Watcher) Close() {
 	if w.closed {

@@ -69,14 +69,19 @@ func (c *Cluster) sendRequest(i int, method, path, body string) (int, string) {
 	return resp.Status, fmt.Sprintf("%d %v\n%s", resp.Status, resp.Header, resp.Body)
 }
 
+// bucketProps returns the properties of the clients' buckets.
+func (p plan) bucketProps() map[string]any {
+	props := map[string]any{"n_val": float64(p.nval), "last_write_wins": p.lastWriteWins}
+	if p.isZoneHistory() || p.scenario == scenarioSix {
+		props["w"] = "local_quorum"
+	}
+	return props
+}
+
 // createBucket sets the planned n_val and last-write-wins properties on the clients' bucket, and
 // waits until every node has them. It returns false if it has failed the test.
 func (c *Cluster) createBucket() bool {
-	bucket := clientKey(0).Bucket
-	want := map[string]any{"n_val": float64(c.plan.nval), "last_write_wins": c.plan.lastWriteWins}
-	if c.plan.isZoneHistory() || c.plan.scenario == scenarioSix {
-		want["w"] = "local_quorum"
-	}
+	bucket, want := clientKey(0).Bucket, c.plan.bucketProps()
 	if !c.waitFor("the bucket properties to be accepted", func() bool { return c.setProps(0, bucket, want) == nil }) {
 		return false
 	}

@@ -27,6 +27,9 @@ func (h *History) Check(final map[ring.Key]vclock.Object) (violations []string, 
 	}
 	for key, ws := range writes {
 		h.resolveDeletes(ws, reads[key])
+		if isRangeKey(key) {
+			continue // Drops remove such keys, and only checkRangeReads knows about drops.
+		}
 		violations = append(violations, h.checkResurrections(key, ws, reads[key], final[key])...)
 		if h.lastWriteWins {
 			violations = append(violations, h.checkNotEmpty(key, ws, final[key])...)

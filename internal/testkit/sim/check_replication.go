@@ -148,7 +148,7 @@ func (l *ringLog) mustSee(w *write, r *read) bool {
 }
 
 // isInScopeOf reports whether w had a write quorum that the query must find, whichever ring the query has used.
-func (l *ringLog) isInScopeOf(page *indexPage, w *write) bool {
+func (l *ringLog) isInScopeOf(page *rangeRead, w *write) bool {
 	for v := page.firstRing; v <= page.lastRing; v++ {
 		r := l.at(v)
 		if r == nil {

@@ -98,7 +98,7 @@ func TestLocalQueryNeedsOnlyTheStrictWritesOfARetiringZone(t *testing.T) {
 	for _, isStrict := range []bool{true, false} {
 		w := newScript().write('a', 1, 3, quorum.Receipt{Ring: copying.Version}).h.writes[testID('a')]
 		w.asked = &zoneQuorum{level: quorum.LevelQuorum, zone: "z0", isStrict: isStrict, rings: rings, nVal: 3}
-		if got := rings.isInScopeOf(&indexPage{zone: "z1", firstRing: switching.Version, lastRing: switching.Version}, w); got != isStrict {
+		if got := rings.isInScopeOf(&rangeRead{zone: "z1", firstRing: switching.Version, lastRing: switching.Version}, w); got != isStrict {
 			t.Errorf("strict=%v: the query must find the write: %v", isStrict, got)
 		}
 	}

@@ -23,6 +23,7 @@ type kvClient struct {
 	maxThinkMillis int // maximum pause between two requests
 	lastReads      map[ring.Key]readResult
 	ops            int
+	writesRanges   bool // the client belongs to rangeClient, and deletes and writes large values more often
 }
 
 // quorumStyle selects the quorum options that a client uses.
@@ -169,7 +170,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 	if lastRead := s.lastReads[key]; lastRead.context != nil && s.rng.IntN(5) > 0 {
 		kind = "write"
 		req.Context, replaces = lastRead.context, lastRead.writes
-		if roll := s.rng.IntN(6); roll == 0 || s.c.plan.reaps && roll < 4 {
+		if roll := s.rng.IntN(6); roll == 0 || (s.c.plan.reaps || s.writesRanges) && roll < 4 {
 			kind, req.Deleted = "delete", true
 		}
 	} else if !s.c.plan.reaps && s.rng.IntN(6) == 0 {
@@ -188,7 +189,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 			makeFreeable(&req)
 		}
 		terms = s.c.plan.addTerms(&req)
-		if s.rng.IntN(60) == 0 {
+		if roll := s.rng.IntN(60); roll == 0 || s.writesRanges && roll < 5 {
 			// Occasionally write a value that the store splits into chunks. With siblings, the
 			// object also exceeds one transport frame.
 			req.Value = append(req.Value, bytes.Repeat([]byte{' '}, 150<<10)...)

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
+	"cartwheel/internal/data/scan"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -18,7 +19,7 @@ import (
 // IndexStats counts the queries of secondary indexes. Each page is one query.
 type IndexStats struct {
 	Succeeded, Failed int // while the clients were running
-	Uncertain         int // successful queries that warned of unreachable members
+	WithGaps          int // successful queries that reported gaps
 	Undeclared        int // queries that were refused because the index was not declared
 	Required          int // terms that the successful queries were required to return
 	Converged         int // complete results that were compared with quorum reads
@@ -27,7 +28,7 @@ type IndexStats struct {
 
 func (s *IndexStats) add(p IndexStats) {
 	s.Succeeded += p.Succeeded
-	s.Uncertain += p.Uncertain
+	s.WithGaps += p.WithGaps
 	s.Failed += p.Failed
 	s.Undeclared += p.Undeclared
 	s.Required += p.Required
@@ -36,8 +37,8 @@ func (s *IndexStats) add(p IndexStats) {
 }
 
 func (s IndexStats) String() string {
-	return fmt.Sprintf("%d index queries with %d required terms (%d warned, %d more failed, %d undeclared, %d after convergence; %d declarations and drops)",
-		s.Succeeded, s.Required, s.Uncertain, s.Failed, s.Undeclared, s.Converged, s.Declarations)
+	return fmt.Sprintf("%d index queries with %d required terms (%d with gaps, %d more failed, %d undeclared, %d after convergence; %d declarations and drops)",
+		s.Succeeded, s.Required, s.WithGaps, s.Failed, s.Undeclared, s.Converged, s.Declarations)
 }
 
 // maxQueryPages limits how often a client continues a query during the faults.
@@ -53,7 +54,7 @@ type indexClient struct {
 	// changePercent is the share of the steps that declare or drop an index.
 	changePercent int
 	declared      map[string]bool // by bucket, as far as the client knows
-	pages         []*indexPage    // successful queries that have not been checked against the history yet
+	pages         []*rangeRead    // successful queries that have not been checked against the history yet
 	local         int             // successful queries of a single zone during the faults
 	stats         IndexStats
 }
@@ -121,8 +122,8 @@ func (s *indexClient) step() {
 		if p.zone != "" {
 			s.local++
 		}
-		if p.isUncertain {
-			s.stats.Uncertain++
+		if len(p.gaps) > 0 {
+			s.stats.WithGaps++
 		}
 		if s.pages = append(s.pages, p); !p.isFull() {
 			return
@@ -137,8 +138,9 @@ func (s *indexClient) randomMachine() int {
 }
 
 // randomQuery returns a query for all terms, for one shared term or for a random range.
-func (s *indexClient) randomQuery(bucket string, field indexField) *indexPage {
-	p := &indexPage{bucket: bucket, field: field, low: minTerm, high: maxTerm, values: s.rng.IntN(2) == 0}
+func (s *indexClient) randomQuery(bucket string, field indexField) *rangeRead {
+	p := newIndexQuery(bucket, field)
+	p.values = s.rng.IntN(2) == 0
 	switch s.rng.IntN(6) {
 	case 0:
 		p.low = s.rng.Int64N(3) - 1
@@ -156,7 +158,7 @@ var errNodeStopped = errors.New("sim: the node is down, or has stopped during th
 
 // send runs a query through the given machine, and stores the result in p. It fails the test if the
 // hits are out of order, or for an error that the injected faults cannot explain.
-func (s *indexClient) send(via int, p *indexPage) error {
+func (s *indexClient) send(via int, p *rangeRead) error {
 	m := s.c.machines[via]
 	m.disk.freeze.waitForThaw()
 	n, incarnation := s.c.runningNode(via)
@@ -166,12 +168,10 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	p.via, p.start, p.hits = m.name, time.Now(), nil
-	p.ringVersion, p.isUncertain = 0, false
 	q, before := p.query(), n.View()
 	if p.isPartial {
 		q.Gaps = coverage.Gaps{}
 	}
-	q.Warn = func(sentence string) { p.isUncertain = p.isUncertain || sentence == index.UncertainWarning }
 	zone, err := s.c.chooseScanZone(n, p.bucket, s.rng)
 	if p.zone, q.Zone = zone, zone; err != nil {
 		return err
@@ -182,7 +182,7 @@ func (s *indexClient) send(via int, p *indexPage) error {
 			if err != nil {
 				return err
 			}
-			p.hits = append(p.hits, indexHit{termKey{term, hit.Key}, hit.Position, requestIDs(hit.Object)})
+			p.hits = append(p.hits, rangeHit{termKey{term, hit.Key}, hit.Position, requestIDs(hit.Object)})
 		}
 		return nil
 	})
@@ -190,18 +190,13 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	if p.lastRing = s.c.observeRings().Version(); before != nil {
 		p.firstRing = before.Ring.Version()
 	}
-	if err == nil && len(q.Gaps) > 0 {
-		err = &index.IncompleteError{Partitions: len(q.Gaps), Reasons: q.Gaps.Reasons()}
-	}
-	if after := n.View(); before != nil && after != nil && before.Ring != nil && before.Ring == after.Ring {
-		p.ringVersion = before.Ring.Version()
-	}
+	p.gaps = q.Gaps.Partitions()
 	if _, current := s.c.runningNode(via); current != incarnation {
 		return errNodeStopped
 	}
 	_, isIncomplete := errors.AsType[*index.IncompleteError](err)
 	if err != nil && !isIncomplete && !isZoneUnavailable(err) &&
-		!slices.ContainsFunc([]error{context.DeadlineExceeded, index.ErrNoRing, index.ErrClosed, index.ErrUndeclared},
+		!slices.ContainsFunc([]error{context.DeadlineExceeded, scan.ErrNoRing, scan.ErrClosed, index.ErrUndeclared},
 			func(expected error) bool { return errors.Is(err, expected) }) {
 		s.c.t.Errorf("%v: %v", p, err)
 	}
@@ -211,9 +206,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	return err
 }
 
-// checkHistory returns the violations of the queries since its last call; see History.checkQueries.
+// checkHistory returns the violations of the queries since its last call; see History.checkRangeReads.
 func (s *indexClient) checkHistory(h *History) []string {
-	violations, required := h.checkQueries(s.pages)
+	violations, required := h.checkRangeReads(s.pages, s.c.observeRings().Partition)
 	s.pages, s.stats.Required = nil, s.stats.Required+required
 	return violations
 }
@@ -229,8 +224,10 @@ func (s *indexClient) checkConverged(keys []ring.Key) {
 		for _, field := range []indexField{headerField, declaredField} {
 			want := filterTerms(objects, bucket, field, s.c.plan.lastWriteWins)
 			for _, via := range s.c.activeMachines() {
-				ok = ok && s.compareWith(want, via, &indexPage{bucket: bucket, field: field, low: minTerm, high: maxTerm,
-					values: s.rng.IntN(4) == 0, limit: []int{0, 0, 0, 1 + len(want)/2}[s.rng.IntN(4)]})
+				p := newIndexQuery(bucket, field)
+				p.values = s.rng.IntN(4) == 0
+				p.limit = []int{0, 0, 0, 1 + len(want)/2}[s.rng.IntN(4)]
+				ok = ok && s.compareWith(want, via, p)
 			}
 		}
 	}
@@ -238,8 +235,8 @@ func (s *indexClient) checkConverged(keys []ring.Key) {
 
 // compareWith reads all pages of a query through one machine, and reports whether the hits are the
 // wanted ones. If they are not, it fails the test.
-func (s *indexClient) compareWith(want []indexHit, via int, p *indexPage) bool {
-	var got []indexHit
+func (s *indexClient) compareWith(want []rangeHit, via int, p *rangeRead) bool {
+	var got []rangeHit
 	for more := true; more; {
 		// Retry, because an index may have to be declared and built, and stale gossip may mark a member as down.
 		if !s.c.retry("a query to succeed after convergence", func() error {
@@ -257,7 +254,7 @@ func (s *indexClient) compareWith(want []indexHit, via int, p *indexPage) bool {
 		}
 	}
 	s.stats.Converged++
-	isEqual := slices.EqualFunc(got, want, func(a, b indexHit) bool {
+	isEqual := slices.EqualFunc(got, want, func(a, b rangeHit) bool {
 		return a.termKey == b.termKey && (!p.values || containsAll(a.writes, b.writes))
 	})
 	if !isEqual {
@@ -277,7 +274,7 @@ func containsAll(set, subset map[vclock.RequestID]bool) bool {
 
 // filterTerms returns the sorted hits that a query for all terms must have. The writes of each hit are
 // the values that a read of its key shows.
-func filterTerms(objects map[ring.Key]vclock.Object, bucket string, field indexField, lastWriteWins bool) (hits []indexHit) {
+func filterTerms(objects map[ring.Key]vclock.Object, bucket string, field indexField, lastWriteWins bool) (hits []rangeHit) {
 	for key, o := range objects {
 		if key.Bucket != bucket {
 			continue
@@ -285,12 +282,12 @@ func filterTerms(objects map[ring.Key]vclock.Object, bucket string, field indexF
 		shown := vclock.Object{Siblings: shownValues(o, lastWriteWins)}
 		for _, s := range shown.Siblings {
 			for _, term := range field.termsOf(s) {
-				hits = append(hits, indexHit{termKey: termKey{term, key.Key}, writes: requestIDs(shown)})
+				hits = append(hits, rangeHit{termKey: termKey{term, key.Key}, writes: requestIDs(shown)})
 			}
 		}
 	}
-	slices.SortFunc(hits, func(a, b indexHit) int { return a.compare(b.termKey) })
-	return slices.CompactFunc(hits, func(a, b indexHit) bool { return a.termKey == b.termKey })
+	slices.SortFunc(hits, func(a, b rangeHit) int { return a.compare(b.termKey) })
+	return slices.CompactFunc(hits, func(a, b rangeHit) bool { return a.termKey == b.termKey })
 }
 
 // shownValues returns the siblings whose values a read of the object returns now.

@@ -194,7 +194,7 @@ func (h *History) checkListing(q scan.Query, names []string) string {
 	case "":
 		if h.staticKeysMustExist() && !slices.Contains(names, staticBucket) ||
 			slices.ContainsFunc(names, func(b string) bool {
-				return b != staticBucket && b != clientBucket && b != replaceBucket && b != freshBucket && b != pauseBucket
+				return b != staticBucket && b != clientBucket && b != replaceBucket && b != freshBucket && b != pauseBucket && b != rangeBucket
 			}) {
 			return fmt.Sprintf("unexpected list of buckets: %q", names)
 		}

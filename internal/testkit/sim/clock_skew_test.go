@@ -94,7 +94,7 @@ func scanInEveryWay(t *testing.T, c *Cluster) map[string][]string {
 		})
 	}
 	run("an index query", func(add func(string)) error {
-		page := indexPage{bucket: bucket, field: headerField, low: minTerm, high: maxTerm}
+		page := newIndexQuery(bucket, headerField)
 		return n.Indexes().Query(t.Context(), page.query(), func(hits []index.Hit) error {
 			for _, hit := range hits {
 				add(hit.Key)

@@ -178,9 +178,16 @@
 // # Secondary indexes
 //
 // The values have terms in index headers and in their JSON (index_terms.go). One client queries them,
-// and declares and drops an index (client_index.go). A successful query must return the terms that a
-// write quorum had acknowledged before it began, and no term that such a write had removed
-// (check_index.go). After convergence, every node's result must equal a filter over quorum reads.
+// and declares and drops an index (client_index.go). The law of range reads applies to each query.
+// After convergence, every node's result must equal a filter over quorum reads.
+//
+// # Range reads
+//
+// Another client writes many keys only a few times each, and reads them with lists, counts, lists with
+// values, queries of $key, backups, drops and the replay of a feed (client_range.go). One checker serves
+// these reads and the index queries (check_ranges.go). A successful read must return the values that a write
+// quorum had acknowledged before it began, and no value that such a write had removed. Fallback nodes count
+// towards that quorum. A partial read may differ only in the partitions that it reports as gaps.
 //
 // # Change feed
 //

@@ -29,6 +29,7 @@ type write struct {
 	ttl         time.Duration // 0 if the value never expires
 	terms       []int64       // the value's terms in the secondary indexes
 	isMajority  bool          // the write waits for a majority of its replicas, which may be fallback nodes
+	dropStart   time.Time     // when a drop of the key began, or zero
 
 	// deletesAll is set for a delete without a context, which replaces all values that its
 	// coordinator reads. The following two fields apply only to such deletes.
@@ -122,6 +123,7 @@ type History struct {
 	lastWriteWins  bool // the clients' bucket keeps only the newest sibling
 	staticOwners   int  // the number of owners of each static key
 	reaps          bool
+	hadLateClock   atomic.Bool // a clock that was no minority was once behind, so that values have outlived their TTLs
 	longTTLExpired atomic.Bool // a clock that was no minority was once far enough ahead to expire longTTL
 
 	mu          sync.Mutex

@@ -1,23 +1,21 @@
 package sim
 
 import (
-	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
-// This file gives the simulated writes their terms, and describes queries. The simulation compares
+// This file gives the simulated writes their terms, and builds queries. The simulation compares
 // terms as integers, so that its expectations do not depend on the encoding of package terms.
 
 // indexField is a field that the clients query. A write has the same terms in both fields.
@@ -86,71 +84,16 @@ func (p plan) addTerms(req *quorum.PutRequest) []int64 {
 	return added
 }
 
-// termKey is a key with one of its terms.
-type termKey struct {
-	term int64
-	key  string
-}
-
-func (a termKey) compare(b termKey) int {
-	return cmp.Or(cmp.Compare(a.term, b.term), strings.Compare(a.key, b.key))
-}
-
-func (a termKey) String() string { return fmt.Sprintf("%d:%s", a.term, a.key) }
-
-// indexPage is one query, which may continue an earlier one, together with its result.
-type indexPage struct {
-	bucket    string
-	field     indexField
-	low, high int64
-	limit     int
-	values    bool
-	after     *termKey // the last hit of the previous page, or nil
-	position  string   // the index.Hit.Position of after
-
-	via         string
-	start, end  time.Time
-	hits        []indexHit
-	ringVersion uint64 // 0 if the ring has changed during the query
-	isPartial   bool   // the query has asked for partial results
-	isUncertain bool   // the query has given index.UncertainWarning
-
-	firstRing, lastRing uint64 // the query has used rings with versions in this range
-	zone                string // the zone to which the query is restricted while N counts per zone, or ""
-}
-
-type indexHit struct {
-	termKey
-	position string
-	writes   map[vclock.RequestID]bool // the siblings of the hit's object, if the query asks for values
+// newIndexQuery returns a query for all terms of a field.
+func newIndexQuery(bucket string, field indexField) *rangeRead {
+	return &rangeRead{kind: indexQuery, typ: ring.DefaultType, bucket: bucket, field: field, low: minTerm, high: maxTerm}
 }
 
 // query returns the request for the page.
-func (p *indexPage) query() index.Query {
+func (p *rangeRead) query() index.Query {
 	kind, _ := terms.KindOf(string(p.field))
 	low, _ := terms.Parse(kind, p.field.format(p.low)) // The text is always valid.
 	high, _ := terms.Parse(kind, p.field.format(p.high))
-	return index.Query{Type: "default", Bucket: p.bucket, Field: string(p.field), Low: low, High: high, After: p.position,
+	return index.Query{Type: p.typ, Bucket: p.bucket, Field: string(p.field), Low: low, High: high, After: p.position,
 		Limit: p.limit, Values: p.values}
-}
-
-// isFull reports whether the page has reached its limit, so that more hits may follow.
-func (p *indexPage) isFull() bool { return p.limit > 0 && len(p.hits) >= p.limit }
-
-// next returns the query that continues a full page.
-func (p *indexPage) next() *indexPage {
-	next, last := *p, p.hits[len(p.hits)-1]
-	next.after, next.position, next.hits = &last.termKey, last.position, nil
-	return &next
-}
-
-// covers reports whether t is in the part of the range that the page has read.
-func (p *indexPage) covers(t termKey) bool {
-	return p.low <= t.term && t.term <= p.high && (p.after == nil || t.compare(*p.after) > 0) &&
-		(!p.isFull() || t.compare(p.hits[len(p.hits)-1].termKey) <= 0)
-}
-
-func (p *indexPage) String() string {
-	return fmt.Sprintf("the query of %s in %s from %d to %d (zone %q, after %v, limit %d, values %v) at %s from %s to %s", p.field, p.bucket,
-		p.low, p.high, p.zone, p.after, p.limit, p.values, p.via, p.start.Format(timeFormat), p.end.Format(timeFormat))
 }

@@ -42,6 +42,7 @@ type plan struct {
 	newBuckets       bool          // enables newBucketClient
 	dataTypes        bool          // enables typedClient
 	indexes          bool          // gives the values terms, and enables indexClient
+	readsRanges      bool          // enables rangeClient
 	feed             bool          // enables the mirrors, which follow change feeds
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
@@ -88,6 +89,7 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	}
 	p.blobFiles = seed >= firstReapingSeed && rand.New(rand.NewPCG(seed, 42)).IntN(4) == 0
 	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
+	p.readsRanges = p.dataTypes
 	p.hasWrongClock = seed >= firstReapingSeed
 	p.indexes, p.feed = p.dataTypes, p.dataTypes && workload == Mixed
 	p.newBuckets = p.newBuckets && workload != Linearizable

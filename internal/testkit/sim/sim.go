@@ -40,6 +40,7 @@ type Outcome struct {
 	Flapping       map[string]int // the flaps and writes of the flapping phase
 	Freshness      map[string]int // the trials of a bucket's quorums, by category
 	Overload       map[string]int // the waits and refusals of overload histories
+	Ranges         map[string]int // the range reads and their required keys, by kind
 	Starts         map[string]int // by their decision about the actors; see startCounter
 	RepairStats    RepairStats
 	Typed          TypedStats
@@ -79,6 +80,7 @@ func (o *Outcome) add(p Outcome) {
 		o.Copies = map[string]int{}
 		o.Flapping = map[string]int{}
 		o.Overload = map[string]int{}
+		o.Ranges = map[string]int{}
 		o.Starts = map[string]int{}
 		o.Freshness = map[string]int{}
 	}
@@ -87,6 +89,7 @@ func (o *Outcome) add(p Outcome) {
 	addCounts(o.Copies, p.Copies)
 	addCounts(o.Flapping, p.Flapping)
 	addCounts(o.Overload, p.Overload)
+	addCounts(o.Ranges, p.Ranges)
 	addCounts(o.Starts, p.Starts)
 	addCounts(o.Faults, p.Faults)
 	addCounts(o.Abandoned, p.Abandoned)
@@ -183,12 +186,14 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
 	r.replaceClient = &replaceClient{c: c, h: h, rng: rand.New(rand.NewPCG(seed, 61))}
-	r.indexClient = newIndexClient(c, logf, clientKey(0).Bucket, staticBucket)
+	r.indexClient = newIndexClient(c, logf, clientKey(0).Bucket, staticBucket, rangeBucket)
+	r.rangeClient = newRangeClient(c, h, logf)
 	r.mirrors = newMirrors(c, h, logf, clientKey(0).Bucket)
 	defer r.mirrors.stop()
-	if !r.indexClient.declareAtStart() || !r.mirrors.begin() {
+	if !r.rangeClient.createBuckets() || !r.indexClient.declareAtStart() || !r.mirrors.begin() {
 		return Outcome{}
 	}
+	r.rangeClient.runWithoutRepair(r.indexClient)
 	for i := range clientCount {
 		r.kvClients = append(r.kvClients, &kvClient{
 			c: c, h: r.h, name: fmt.Sprintf("c%d", i), rng: rand.New(rand.NewPCG(rng.Uint64(), 1)),
@@ -205,6 +210,7 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 	}
 	c.checkRollbackAlarms(trace.String(), r.out.Faults)
 	r.out.Starts = starts.result()
+	r.out.Ranges = r.rangeClient.counts
 	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable = c.registers.finish()
 	r.out.Acknowledged = r.h.countAcknowledged()
@@ -249,6 +255,7 @@ type runner struct {
 	replaceClient   *replaceClient
 	listClient      *listClient
 	indexClient     *indexClient
+	rangeClient     *rangeClient
 	mirrors         *mirrors
 	newBucketClient *newBucketClient
 	freshnessClient *freshnessClient // nil if the plan has none
@@ -337,6 +344,9 @@ func (r *runner) startOrdinaryClients(start func(client func(until time.Time)), 
 	}
 	start(r.listClient.run)
 	start(r.indexClient.run)
+	for _, run := range r.rangeClient.workers {
+		start(run)
+	}
 	if r.c.plan.spare > 0 {
 		start(x.pollStaticKeys)
 	}
@@ -347,14 +357,14 @@ func (r *runner) startOrdinaryClients(start func(client func(until time.Time)), 
 func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	c := r.c
 	r.listClient.checkConverged(final)
-	r.indexClient.checkConverged(allKeys())
+	r.indexClient.checkConverged(append(allKeys(), r.rangeClient.keys("")...))
 	r.newBucketClient.checkConverged()
 	r.replaceClient.checkConverged(r.out.Abandoned)
 	r.out.Replaced = r.replaceClient.checked
 	r.h.recordConvergence()
 	violations, compared := r.h.Check(final)
 	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, r.h.lastLoss())
-	violations = slices.Concat(violations, resendViolations, r.indexClient.checkHistory(r.h))
+	violations = slices.Concat(violations, resendViolations, r.indexClient.checkHistory(r.h), r.rangeClient.checkHistory())
 	for _, b := range violations {
 		c.t.Error(b)
 	}

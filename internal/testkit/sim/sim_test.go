@@ -190,6 +190,7 @@ func TestHistories(t *testing.T) {
 	reportFlapping(t, total.Flapping)
 	reportFreshness(t, total.Freshness, histories)
 	reportOverload(t, total.Overload)
+	reportRangeReads(t, total.Ranges, histories)
 	reportZones(t, total.Zones)
 	reportReplication(t, total.Replication, workload)
 	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {

@@ -101,6 +101,9 @@ func (c *Cluster) noteUnopposedClock(h *History) {
 		}
 
 		c.hasUnopposedClock.Store(true)
+		if offset < 0 {
+			h.hadLateClock.Store(true)
+		}
 		if offset > longTTL-time.Hour {
 			h.longTTLExpired.Store(true)
 		}
