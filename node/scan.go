@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/scan"
 )
@@ -24,7 +25,7 @@ func (n *Node) newRangeService() *rangeService {
 	})
 
 	s.pages = scan.NewServer(wire(n, scan.ServerConfig{
-		View: n.clusterView, IsUnavailable: n.repair.recovery.IsUnavailable,
+		View: n.clusterView, IsUnavailable: n.repair.recovery.IsUnavailable, IsInternal: claims.IsClaim,
 		Store:    wire(n, &scan.LocalStore{Store: n.store, Props: n.props.Set, IfCurrent: n.repair.recovery.IfCurrent}),
 		FindHits: func(page *scan.HitPage) error { return n.indexes.FindHits(page) },
 	}))

@@ -13,12 +13,7 @@ import (
 func (c *Coordinator) listBuckets(ctx context.Context, q Query, wanted *smallestNames, visit func([]string) error) error {
 	return c.read(ctx, selection{Query: q, mode: bucketNames}, func(r *run) error {
 		r.wanted = wanted
-		return r.mergeAll(&nameSink{run: r, visit: func(entries []string) error {
-			for i, e := range entries {
-				entries[i] = bucketOf(e)
-			}
-			return visit(entries)
-		}})
+		return r.mergeAll(&bucketSink{run: r, visit: visit})
 	})
 }
 
@@ -73,9 +68,19 @@ type smallestNames struct {
 // with the number of different lengths, and not with the number of buckets.
 func (s *stream) skipUnwantedBuckets() {
 	entry := s.run.nameRange.entryAt(s.from)
-	if ceiling, name := s.run.wanted.ceiling.Load(), bucketOf(entry); ceiling != nil && name > *ceiling {
+	if name := bucketOf(entry); s.run.wanted.discards(name) {
 		s.from = prefixEnd(strings.TrimSuffix(entry, name))
 	}
+}
+
+// discards reports whether the name is above the ceiling. k may be nil.
+func (k *smallestNames) discards(name string) bool {
+	if k == nil {
+		return false
+	}
+
+	ceiling := k.ceiling.Load()
+	return ceiling != nil && name > *ceiling
 }
 
 // nameOverhead is the memory that a retained name uses in addition to its bytes.

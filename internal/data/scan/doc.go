@@ -2,7 +2,7 @@
 // backups, exports, drops and a feed's replay all use it. Each of them says only what it selects,
 // and what it does with a row:
 //
-//	names.go, buckets.go   List and Count: the names of keys or buckets
+//	names.go, buckets.go   List and Count: the names of keys or buckets (bucket_sink.go)
 //	rows.go                Rows: keys with their objects
 //	hits.go                Hits: the entries of an index
 //	records.go             Records: one partition with its tombstones, for a backup; Load: one large object

@@ -20,7 +20,7 @@ import (
 type hintWindow struct {
 	sources    []*source    // each has one page, which is not empty
 	end        string       // exclusive upper bound of the window; "" means no bound
-	partitions PartitionSet // the partitions of the hinted keys; empty in a list of buckets
+	partitions PartitionSet // the partitions of the hinted keys
 
 	unreachable []int                   // the members in the scope that have not said whether they store hints
 	unread      map[string]PartitionSet // the reported hints that have not been read, by the UUID of their owner
@@ -86,6 +86,9 @@ func (r *run) readHints() {
 
 	for i, s := range streams {
 		r.addHints(s.mode, pages[i])
+		if s.mode == bucketNames {
+			r.markHintedPartitions(s)
+		}
 	}
 }
 

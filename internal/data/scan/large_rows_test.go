@@ -45,3 +45,15 @@ func TestRowWithoutValuesIsLoadedOnlyIfTheReadHasMissedAWrite(t *testing.T) {
 		}
 	}
 }
+
+// The key has been deleted, reaped and written again between the row and the read.
+func TestRowFromBeforeAReapingIsLoadedAgain(t *testing.T) {
+	deleted := vclock.Record{}.Put(vclock.Write{Value: []byte("old")}, vclock.NewActors(1)).Object
+	rewritten := vclock.Record{}.Put(vclock.Write{Value: []byte("new")}, vclock.NewActors(2)).Object
+	row := Row{Key: "k", Object: deleted, HasValues: true, reaping: reapMark{current: func(uint16) uint64 { return 1 }}}
+
+	merged, _, err := row.AddTo(t.Context(), rewritten, &loadCounter{object: rewritten}, Query{})
+	if err != nil || !merged.Equal(rewritten) {
+		t.Errorf("got %+v, %v", merged, err)
+	}
+}

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -255,6 +256,42 @@ func TestReapingDuringAReadBringsNoKeyBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One replica has missed the delete of a bucket's only key, or only hints have that delete.
+func TestBucketsWithOnlyDeletedKeysAreNotListed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, 8, 3)
+		c.useStates = true
+
+		var want []string
+		for i := range 90 {
+			key := ring.Key{Bucket: fmt.Sprintf("b%02d", i), Key: "k"}
+			p := c.ring.Partition(key.Name())
+			order := c.ring.Preference(p)
+			tombstone := record{name: key.Name(), version: 1}
+			c.put(key, 3, true)
+
+			switch {
+			case i%3 == 0:
+				want = append(want, key.Bucket)
+			case p%2 == 0:
+				c.members[order[0]].store.merge(p, tombstone)
+				c.members[order[1]].store.merge(p, tombstone)
+			default:
+				c.hint(order[3], order[0], tombstone)
+				c.hint(order[4], order[1], tombstone)
+			}
+		}
+
+		for _, limit := range []int{0, 1, 20} {
+			got, err := list(c.newCoordinator(), Query{Limit: limit})
+			if err != nil || !slices.Equal(got, want[:cmp.Or(limit, len(want))]) {
+				t.Errorf("with the limit %d: got %q, %v", limit, got, err)
+			}
+		}
+	})
 }
 
 // A hint may have been delivered between the hashes of its owners and the report of its fallback node.

@@ -14,9 +14,10 @@ var errEndOfPage = errors.New("the page has ended")
 
 // A replicaCopy is what one source has sent for a name.
 type replicaCopy struct {
-	owner   int // the member whose replica this is, or noOwner for a hint
-	mode    mode
-	payload string
+	owner    int // the member whose replica this is, or noOwner for a hint
+	mode     mode
+	payload  string
+	isMerged bool // other replicas or hints of the same partitions may differ
 }
 
 const noOwner = -1
@@ -123,7 +124,7 @@ func (m *merger) addSources(partitions []uint16, from string) error {
 
 	m.r.startStreams(list, len(list)+len(m.heads)+len(m.waiting), func() chan event { return make(chan event) })
 	for _, s := range list {
-		m.waiting = append(m.waiting, &source{stream: s, replicaCopy: replicaCopy{owner: s.member, mode: s.mode}})
+		m.waiting = append(m.waiting, &source{stream: s, replicaCopy: replicaCopy{owner: s.member, mode: s.mode, isMerged: s.isMerged}})
 	}
 	return nil
 }

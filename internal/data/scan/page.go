@@ -49,7 +49,7 @@ type pageBuilder struct {
 	mem       *scratch
 	active    *activePage
 
-	isMisplaced func(name string) bool // may be nil
+	isInternal, isMisplaced func(name string) bool // may be nil
 
 	names       []byte // encoded names of the response, backed by mem
 	count       uint64

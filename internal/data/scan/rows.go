@@ -24,6 +24,23 @@ type Row struct {
 	owners   int       // the owners in the scope of the read
 	isLocal  bool      // the scope is one zone
 	isInGap  bool
+	reaping  reapMark
+}
+
+// A reapMark tells whether tombstones of a partition may have been reaped since it was read.
+type reapMark struct {
+	partition uint16
+	epoch     uint64
+	current   func(partition uint16) uint64 // nil in a row that no read has returned
+}
+
+func (m reapMark) hasAdvanced() bool { return m.current != nil && m.current(m.partition) != m.epoch }
+
+// Unconfirmed returns the row in a form that can replace no read.
+func (r Row) Unconfirmed() Row {
+	r.agreeing = 0
+	r.isInGap = false
+	return r
 }
 
 // CanReplaceRead reports whether the row is as good as a read with the given quorums at the time now, and
@@ -66,8 +83,9 @@ func (r *Row) AddTo(ctx context.Context, read vclock.Object, lister Lister, q Qu
 		return read, false, nil
 	}
 
+	// After a reaping, the row may have a deleted value that the later read does not replace.
 	whole := r.Object
-	if !r.HasValues {
+	if !r.HasValues || r.reaping.hasAdvanced() {
 		whole, err = lister.Load(ctx, q, r.Key)
 	}
 	merged, _ = vclock.MergeOrLater(read, whole)
@@ -143,6 +161,7 @@ func (s *rowSink) add(key string, copies []replicaCopy) (isAdded bool, err error
 	row.owners = r.readSets[p][0].owners
 	row.agreeing = r.countAgreeing(p, copies)
 	_, row.isInGap = r.Gaps[p]
+	row.reaping = reapMark{p, r.reapEpochs[p], r.coordinator.cfg.ReapEpoch}
 
 	s.batch = append(s.batch, row)
 	return true, nil

@@ -13,7 +13,6 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/data/claims"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -35,6 +34,8 @@ type ServerConfig struct {
 	View          func() *cluster.View // returns nil before the ring is known
 	IsUnavailable func(uint16) bool    // whether the local replica of a partition is recovering or stale
 	Store         Store
+	// IsInternal, if set, recognizes the names of records that are no user's data, and that [Coordinator.Records] omits.
+	IsInternal func(name string) bool
 	// FindHits fills a page from a local index.
 	FindHits func(*HitPage) error
 
@@ -182,6 +183,7 @@ func (s *Server) buildResponse(req *request, mem *scratch, page *activePage) (re
 		cost.time = recordPageTime
 	}
 	builder := newPageBuilder(req, cost, mem, page)
+	builder.isInternal = s.cfg.IsInternal
 
 	if req.hintsFor != "" { // A hint is valid under every ring, and the node need not own its partition.
 		return builder.walk(s.cfg.Store)
@@ -223,7 +225,7 @@ func misplacedUnder(v *cluster.View, req *request) func(name string) bool {
 
 // isHiddenRecord reports whether a page in mode records omits the named record.
 func (p *pageBuilder) isHiddenRecord(name []byte) bool {
-	return claims.IsClaim(string(name)) || p.isMisplaced != nil && p.isMisplaced(string(name))
+	return p.isInternal != nil && p.isInternal(string(name)) || p.isMisplaced != nil && p.isMisplaced(string(name))
 }
 
 // checkRequest returns a refusal if this node must not serve the request, and nil otherwise. It

@@ -14,7 +14,7 @@ import (
 const (
 	maxTurns = 16
 	// A running list checks after each turnTime whether it can hand on its turn, and keeps the turn for maxTurnTime at most.
-	turnTime    = 50 * time.Millisecond
+	turnTime    = 10 * time.Millisecond
 	maxTurnTime = time.Second
 	// For impatienceTime after a client has given up waiting, the newest list starts first, because older ones would probably
 	// be wasted too. Otherwise lists start in order, so that a burst starves none of them.

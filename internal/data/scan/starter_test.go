@@ -61,8 +61,8 @@ func TestListsOnADistantLinkDoNotWaitForTurns(t *testing.T) {
 			return nil
 		}
 
-		if served := offerLists(c.newCoordinator(), 200, 801*time.Millisecond); served != 2000 {
-			t.Errorf("%d of 2000 lists were served without waiting", served)
+		if served := offerLists(c.newCoordinator(), 1000, 801*time.Millisecond); served != 10_000 {
+			t.Errorf("%d of 10,000 lists were served without waiting", served)
 		}
 	})
 }

@@ -30,6 +30,7 @@ type stream struct {
 	uuid, name string
 	hintsFor   string // if not empty, the stream reads the hints for this owner
 	mode       mode
+	isMerged   bool // see replicaCopy
 	partitions []uint16
 	from       string // the bound at which the next page starts
 	pageBytes  int    // size of the next page
@@ -78,7 +79,9 @@ func (r *run) newStreams(partitions []uint16, from string) (list []*stream, err 
 			perStream = len(g.partitions)
 		}
 		for chunk := range slices.Chunk(g.partitions, perStream) {
-			list = append(list, r.newStream(g.member, mode, chunk, from))
+			s := r.newStream(g.member, mode, chunk, from)
+			s.isMerged = g.merge
+			list = append(list, s)
 		}
 	}
 	return list, nil

@@ -69,7 +69,7 @@ func (h *History) checkRangeRead(p *rangeRead, selected map[string][]*write, inG
 		}
 	}
 
-	// A bucket is listed while any replica has a value in it, and the hits of a drop are what no longer exists.
+	// The buckets of a history always have keys, and the hits of a drop are what no longer exists.
 	if p.kind != bucketList && p.kind != prefixDrop {
 		for _, hit := range p.hits {
 			report(hit.key, h.checkHit(p, hit, selected[hit.key]))
