@@ -48,7 +48,7 @@ func (s *epochState) noteBuckets(slots []uint16, epoch uint64) {
 // [Epochs.ForPartition], it rises on all members before any record is dropped.
 func (ep *Epochs) forBucket(key ring.Key) uint64 {
 	state, _ := ep.snapshot()
-	if latest := ep.Latest(); latest > state.Reaped.maxEpoch() {
+	if latest := ep.Latest(); latest > state.lastReaped {
 		return max(latest, state.Unaccounted) // It is not known yet what the latest round has reaped.
 	}
 	return max(state.Buckets[bucketSlot(key)], state.AnyBucket, state.Unaccounted)

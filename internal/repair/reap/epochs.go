@@ -45,6 +45,8 @@ type epochState struct {
 	// Unaccounted is an epoch that the store has promised but that Reaped does not mention. Either
 	// the round failed, or this state was lost. Any partition may have been reaped in that round.
 	Unaccounted uint64 `json:"unaccounted,omitempty"`
+
+	lastReaped uint64 // the highest epoch in Reaped, which a range read needs for each partition
 }
 
 // Epochs keeps the reap epochs in a file outside the store, and decides whether the store is stale
@@ -69,8 +71,9 @@ func NewEpochs(document []byte, save func([]byte) error) *Epochs {
 	if json.Unmarshal(document, &ep.state) != nil {
 		ep.state = epochState{}
 	}
+	ep.state.lastReaped = ep.state.Reaped.maxEpoch()
 	if len(ep.state.Buckets) == 0 {
-		ep.state.AnyBucket = ep.state.Reaped.maxEpoch()
+		ep.state.AnyBucket = ep.state.lastReaped
 	}
 	ep.updateStaleLocked()
 	return ep
@@ -115,7 +118,7 @@ func (ep *Epochs) Announced() uint64 {
 // record of the partition is dropped.
 func (ep *Epochs) ForPartition(partition uint16) uint64 {
 	state, _ := ep.snapshot()
-	if latest := ep.Latest(); latest > state.Reaped.maxEpoch() {
+	if latest := ep.Latest(); latest > state.lastReaped {
 		// It is not known yet which partitions the latest round has reaped.
 		return max(latest, state.Unaccounted)
 	}
@@ -144,7 +147,7 @@ func (ep *Epochs) Observe(latest uint64) {
 // older file is then not taken as proof that nothing was reaped.
 func (ep *Epochs) InitFromStore(epoch uint64) error {
 	ep.RecordStoreEpoch(epoch)
-	if state, _ := ep.snapshot(); epoch <= max(state.Reaped.maxEpoch(), state.Unaccounted) {
+	if state, _ := ep.snapshot(); epoch <= max(state.lastReaped, state.Unaccounted) {
 		return nil
 	}
 	return ep.updateState(func(state *epochState) { state.Unaccounted = epoch })
@@ -235,6 +238,7 @@ func (ep *Epochs) updateState(f func(*epochState)) error {
 	maps.Copy(next.Reaped, ep.state.Reaped)
 	maps.Copy(next.CorruptPartitions, ep.state.CorruptPartitions)
 	f(&next)
+	next.lastReaped = next.Reaped.maxEpoch()
 	ep.state = next
 	ep.updateStaleLocked()
 	ep.mu.Unlock() // Unlock before saving, because requests need mu and the disk may hang.
@@ -249,10 +253,10 @@ func (ep *Epochs) updateState(f func(*epochState)) error {
 // Every member stores an epoch in the promise step before any member saves it in the note step. A
 // store with a lower epoch is therefore from before that round.
 func (ep *Epochs) updateStaleLocked() {
-	latest := max(ep.Latest(), ep.state.Reaped.maxEpoch())
+	latest := max(ep.Latest(), ep.state.lastReaped)
 	stale := latest > ep.storeEpoch || ep.state.Corruptions > 0 || ep.state.Rewound > 0
 	wasStale := ep.stale.Swap(stale)
-	if stale && (!wasStale || latest > ep.state.Reaped.maxEpoch() || ep.state.Rewound > 0) {
+	if stale && (!wasStale || latest > ep.state.lastReaped || ep.state.Rewound > 0) {
 		concurrent.Wake(ep.wake)
 	}
 	ep.latest.Store(latest)

@@ -18,7 +18,7 @@ func (r *Reaper) fetchEpochs(ctx context.Context) error {
 		return r.finishRewind(ctx, v, state.Rewound)
 	}
 	announced := epochs.Announced()
-	if state.Reaped.maxEpoch() >= announced {
+	if state.lastReaped >= announced {
 		return nil
 	}
 	fetched, callErr := r.collectEpochs(ctx, v, announced)

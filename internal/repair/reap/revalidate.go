@@ -40,7 +40,7 @@ func (r *Reaper) revalidateLoop(ctx context.Context) {
 		}
 		state, storeEpoch := r.cfg.Epochs.snapshot()
 		owners := ownersVersionOf(r.cfg.View())
-		if s == nil || s.state.Corruptions != state.Corruptions || s.state.Reaped.maxEpoch() != state.Reaped.maxEpoch() ||
+		if s == nil || s.state.Corruptions != state.Corruptions || s.state.lastReaped != state.lastReaped ||
 			s.storeEpoch != storeEpoch || s.owners != owners {
 			s = &revalidation{Reaper: r, state: state, storeEpoch: storeEpoch, owners: owners}
 		}
@@ -93,7 +93,7 @@ func (s *revalidation) run(ctx context.Context) error {
 	}
 	err := s.cfg.Epochs.updateState(func(state *epochState) { state.Adopted = true })
 	if err == nil {
-		err = s.raiseStoreEpoch(s.state.Reaped.maxEpoch())
+		err = s.raiseStoreEpoch(s.state.lastReaped)
 	}
 	if err != nil || s.state.Corruptions == 0 {
 		return err
@@ -120,7 +120,7 @@ func (s *revalidation) revalidateHints(ctx context.Context) error {
 			return err
 		}
 	}
-	if s.storeEpoch < s.state.Reaped.maxEpoch() {
+	if s.storeEpoch < s.state.lastReaped {
 		s.cfg.Local.ReportRollback()
 	}
 	return s.flushInFlight(ctx)
@@ -291,7 +291,7 @@ func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, item
 		return nil
 	}
 	if items[0].Key.Hint != "" && s.state.Corruptions > 0 {
-		s.cfg.Local.ReportLostHints(s.state.Reaped.maxEpoch())
+		s.cfg.Local.ReportLostHints(s.state.lastReaped)
 	}
 	if err := s.cfg.Quarantine(toQuarantine); err != nil {
 		return fmt.Errorf("quarantine values: %w", err)

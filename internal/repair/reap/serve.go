@@ -198,7 +198,7 @@ func (r *Reaper) currentVote(byKey bool) vote {
 		v.Objection = "is read-only"
 	case r.cfg.Local.CheckStore() != nil:
 		v.Objection = "is checking its stale data directory for values that have been deleted"
-	case state.Reaped.maxEpoch() < r.cfg.Epochs.Latest():
+	case state.lastReaped < r.cfg.Epochs.Latest():
 		v.Objection = "is still checking whether it has missed any tombstone reaping"
 	case recovering > 0:
 		v.Objection = fmt.Sprintf("is recovering %d of %d partitions", recovering, view.Ring.Partitions())
