@@ -42,6 +42,9 @@ type Delay struct {
 	MayBeLate bool
 }
 
+// LateAfter is the wait that counts like a pause of the node. See docs/decisions/0047.
+const LateAfter = 500 * time.Millisecond
+
 type delayKey struct{}
 
 // WithDelay returns the context for a request that has waited.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/data/ageing"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -22,23 +23,38 @@ func (op *Op) put(ctx context.Context, expiry int64) error {
 		return err
 	}
 
-	deadline := time.Now().Add(op.Options.Timeout)
+	start := time.Now()
+	deadline := start.Add(op.Options.Timeout)
 	mayStartAgain := op.describeWrite().ReplacesCurrent()
 	warnings := len(op.Result.Warnings)
 
-	for round := 1; ; round++ {
-		err := op.putOnce(ctx, expiry)
-		if !mayStartAgain || !isSiblingLimit(err) || round == maxPutRounds {
-			return err
-		}
+	err := op.putOnce(ctx, expiry)
+	if !mayStartAgain || !isSiblingLimit(err) {
+		return err
+	}
 
+	endTurn, hasTurn := op.Config.Restarts.await(ctx, op.Key, deadline)
+	if !hasTurn {
+		return err
+	}
+	defer endTurn()
+
+	delay := sender.DelayOf(ctx)
+	delay.Waited += time.Since(start)
+	delay.MayBeLate = delay.MayBeLate || delay.Waited >= sender.LateAfter
+	ctx = sender.WithDelay(ctx, delay)
+
+	for round := 2; round <= maxPutRounds && isSiblingLimit(err); round++ {
 		op.Options.Timeout = time.Until(deadline)
 		if op.Options.Timeout <= 0 {
-			return err
+			break
 		}
+
 		op.Context = nil
 		op.Result.Warnings = op.Result.Warnings[:warnings]
+		err = op.putOnce(ctx, expiry)
 	}
+	return err
 }
 
 func isSiblingLimit(err error) bool {
