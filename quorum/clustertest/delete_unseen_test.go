@@ -31,19 +31,26 @@ func TestRepeatOfAFailedDeleteNeedsWToo(t *testing.T) {
 
 // The stopped owner has the only copy of one key, or would keep serving the values that the drop deletes.
 func TestDropNeedsTheLargerQuorumsOfItsBucket(t *testing.T) {
-	for _, properties := range []string{`{"r":3,"w":1}`, `{"r":1,"w":"all"}`, `{"rw":"all"}`} {
+	for _, test := range []struct{ properties, code string }{
+		{`{"r":3,"w":1}`, "may_miss_writes"},
+		{`{"r":1,"w":"all"}`, "unavailable"},
+		{`{"rw":"all"}`, "unavailable"},
+	} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			nodes := startInOrder(env, 3)
-			nodes[0].SetProps(204, "b", properties)
+			nodes[0].SetProps(204, "b", test.properties)
 			nodes[0].Put("shared?w=3", "v")
 			nodetest.PauseRepair(nodes, true)
 			nodes[2].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
 			nodes[2].Stop()
 
 			for _, prefix := range []string{"k", "shared"} {
-				response := nodes[0].Want(200, "DELETE", "/v1/buckets/b/keys?confirm=b&prefix="+prefix, "")
-				nodetest.WantContains(t, response, `"code":"unavailable"`)
+				drop := "/v1/buckets/b/keys?confirm=b&prefix=" + prefix
+				nodetest.WantContains(t, nodes[0].Want(200, "DELETE", drop, ""), `"code":"`+test.code+`"`)
 			}
+
+			partialDrop := nodes[0].Want(200, "DELETE", "/v1/buckets/b/keys?confirm=b&prefix=shared&partial=true", "")
+			nodetest.WantContains(t, partialDrop, `"code":"unavailable"`)
 			nodes[0].Get("shared?r=2", "v")
 		})
 	}
