@@ -5,7 +5,6 @@ import { confirmAction } from "./confirm.js";
 import { button, checkbox, commandBox, h, outcomeText, section, textField } from "./dom.js";
 import { DELETE_QUESTION, contextHeader, quorumFields, withQuorums } from "./editor.js";
 import { forecastUpdate, forecastView } from "./expiry.js";
-import { hexBytes } from "./values.js";
 
 /**
  * @import { OpenObject } from "./object.js"
@@ -14,7 +13,7 @@ import { hexBytes } from "./values.js";
  */
 
 /** @returns {string} A timed id, which has the time, a tag and random digits. */
-const newRequestID = () => `${Date.now().toString(16).padStart(12, "0")}8ca79e${hexBytes(crypto.getRandomValues(new Uint8Array(7)), "")}`;
+const newRequestID = () => `${Date.now().toString(16).padStart(12, "0")}8ca79e${crypto.getRandomValues(new Uint8Array(7)).toHex()}`;
 
 /** @type {(update: Update) => Request} */
 const nextAttempt = ({ request, id, attempts }) =>

@@ -1,6 +1,5 @@
 // Displays stored values: as text, formatted JSON, an image or a hex dump. A value is never interpreted as HTML.
 
-import { byteString } from "./api.js";
 import { decodeHeader, decodeText } from "./content.js";
 import { button, definitions, h, memo } from "./dom.js";
 import { formatBytes, formatDate } from "./format.js";
@@ -24,8 +23,8 @@ const isEncoded = (value) => !!value.encoding && !value.stored;
 /** @type {(value: Value) => ?string} Returns null for a binary value. */
 export const textOf = (value) => isEncoded(value) ? null : decodeText(value.data, value.type);
 
-/** @type {(data: Uint8Array, separator?: string) => string} */
-export const hexBytes = (data, separator = " ") => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(separator);
+/** @type {(data: Uint8Array) => string} */
+export const hexBytes = (data) => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 
 /** @type {(data: Uint8Array) => string} */
 function hexDump(data) {
@@ -84,7 +83,7 @@ export function renderingOf(value) {
  * URL could run scripts in the origin of the console.
  * @type {(value: Value) => string}
  */
-const imageURL = ({ type, data }) => `data:${type.split(/[;,]/)[0]};base64,${btoa(byteString(data))}`;
+const imageURL = ({ type, data }) => `data:${type.split(/[;,]/)[0]};base64,${data.toBase64()}`;
 
 /** @type {(value: Value, path: string) => void} Saves a value as a file. Its own content type could make a browser run it. */
 function download({ data }, path) {
