@@ -18,12 +18,14 @@ import (
 
 const (
 	// A drop reads a page of keys, and then deletes them together, so that the deletes share their
-	// commits. A page costs a seek in every partition, however few keys it has. The pages therefore
+	// commits. A page costs a seek in every partition of its part, however few keys it has. The pages therefore
 	// grow until one takes dropPageTime, which limits the age of a row and the burst between two waits.
 	minDropPageKeys = 16
 	maxDropPageKeys = 1024
 	dropPageBytes   = 4 << 20
 	dropPageTime    = 500 * time.Millisecond
+	// maxDropParts leaves 16 of 256 partitions in a part, so that its deletes still reach many members.
+	maxDropParts = 16
 	// maxDropReads limits the keys of a page that are read by themselves at once.
 	maxDropReads = 128
 
@@ -40,33 +42,64 @@ const (
 var errMissedWrite = errors.New("the key's latest write has not reached a majority of its owners yet; " +
 	"repeat the drop when hinted handoff has finished")
 
+// A dropPosition says where a pass continues in one part of the bucket.
+type dropPosition struct {
+	part  scan.Part
+	start string
+}
+
+// firstDropPositions divides a drop into parts that have about one full page or more.
+func firstDropPositions(keys int64) []dropPosition {
+	count := int(min(keys/maxDropPageKeys, maxDropParts))
+	count = max(count, 1)
+
+	positions := make([]dropPosition, count)
+	for i := range positions {
+		positions[i].part = scan.Part{Index: i, Count: count}
+	}
+	return positions
+}
+
 // deleteAll deletes the keys of the drop. A range read also sees writes that exist only as hints, but the
 // delete of a data type removes only what its owner has. Such keys therefore wait for a further pass.
 func (d *drop) deleteAll(ctx context.Context) error {
-	for pass, start := 0, ""; ; pass++ {
-		missed, err := d.deleteFrom(ctx, start)
+	d.pageKeys = minDropPageKeys
+	positions := firstDropPositions(d.total.Load())
+
+	for pass := 0; ; pass++ {
+		var waiting []dropPosition
+		for _, at := range positions {
+			missed, err := d.deleteFrom(ctx, at)
+			if err != nil {
+				return err
+			}
+			if missed != "" {
+				waiting = append(waiting, dropPosition{at.part, missed})
+			}
+		}
+
 		switch {
-		case err != nil || missed == "":
-			return err
+		case len(waiting) == 0:
+			return nil
 		case pass == dropRechecks:
-			return keyError(missed, errMissedWrite)
+			return keyError(waiting[0].start, errMissedWrite)
 		}
 
 		d.hasCountedKept = true
-		start = missed
+		positions = waiting
 		if err := timeutil.Sleep(ctx, dropRetryDelay); err != nil {
 			return err
 		}
 	}
 }
 
-// deleteFrom makes one pass over the keys from start on, at the rate of the repair throttles. It
+// deleteFrom makes one pass over the rest of a part, at the rate of the repair throttles. It
 // returns the first key that must wait, or "".
-func (d *drop) deleteFrom(ctx context.Context, start string) (firstMissed string, err error) {
-	for keys, isLast := minDropPageKeys, false; !isLast; {
+func (d *drop) deleteFrom(ctx context.Context, at dropPosition) (firstMissed string, err error) {
+	for isLast := false; !isLast; {
 		began := time.Now()
 		var page []scan.Row
-		if page, isLast, err = d.readPage(ctx, start, keys); err != nil || len(page) == 0 {
+		if page, isLast, err = d.readPage(ctx, at); err != nil || len(page) == 0 {
 			return firstMissed, err
 		}
 
@@ -77,8 +110,12 @@ func (d *drop) deleteFrom(ctx context.Context, start string) (firstMissed string
 		if firstMissed == "" {
 			firstMissed = missed
 		}
-		start = page[len(page)-1].Key + "\x00"
-		keys = nextPageKeys(keys, time.Since(began))
+		at.start = page[len(page)-1].Key + "\x00"
+
+		// The last page of a part can be too short to show the pace.
+		if !isLast {
+			d.pageKeys = nextPageKeys(d.pageKeys, time.Since(began))
+		}
 	}
 	return firstMissed, nil
 }
@@ -94,9 +131,9 @@ func nextPageKeys(keys int, took time.Duration) int {
 	return keys
 }
 
-func (d *drop) readPage(ctx context.Context, start string, keys int) (page []scan.Row, isLast bool, err error) {
+func (d *drop) readPage(ctx context.Context, at dropPosition) (page []scan.Row, isLast bool, err error) {
 	err = d.readRange(func(q scan.Query) error {
-		q.Start, q.Limit = start, keys
+		q.Part, q.Start, q.Limit = at.part, at.start, d.pageKeys
 		page, isLast, err = scan.ReadPage(ctx, d.group.cfg.Lister, q, dropPageBytes)
 		return err
 	})

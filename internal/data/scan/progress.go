@@ -29,7 +29,8 @@ type position struct {
 func newProgress(r *ring.Ring, s *selection) *progress {
 	p := &progress{positions: make([]position, r.Partitions()), remaining: cmp.Or(s.Limit, -1), replication: r.Replication()}
 	for i := range p.positions {
-		p.positions[i].done = s.partition != nil && int(*s.partition) != i
+		isOtherPartition := s.partition != nil && int(*s.partition) != i
+		p.positions[i].done = isOtherPartition || !s.Part.Has(i)
 	}
 	return p
 }

@@ -19,6 +19,8 @@ type Query struct {
 	// Limit is the maximum number of names, or 0 for no limit. A limit implies Sorted.
 	Limit  int
 	Sorted bool // read in ascending bytewise order; only lists of names can have another order
+	// Part restricts the read to some partitions. A sorted page costs a seek in each partition that it covers.
+	Part Part
 	// SmallPages reduces the memory for pages to smallBufferBytes, so that hundreds of reads can run at once.
 	SmallPages bool
 	// Reserve, if set, lets a read with SmallPages grow. Whenever a page was not enough, the read asks for the memory of large
@@ -39,6 +41,12 @@ type Query struct {
 	// Observer may be set if the query has a Bucket and no Zone.
 	Observer Observer
 }
+
+// Part is one of Count disjoint sets of partitions, which together have every key. The zero value has all partitions.
+type Part struct{ Index, Count int }
+
+// Has reports whether the partition belongs to the part.
+func (p Part) Has(partition int) bool { return p.Count == 0 || partition%p.Count == p.Index }
 
 // Observer learns which owners a read has used. It is called on the caller's goroutine.
 type Observer interface {

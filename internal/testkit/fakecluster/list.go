@@ -56,7 +56,7 @@ func (c *Cluster) Load(context.Context, scan.Query, string) (vclock.Object, erro
 	return vclock.Object{}, errors.ErrUnsupported
 }
 
-// Names returns the keys or buckets that match the query, without its limit.
+// Names returns the keys or buckets that match the query, without its limit. The length of a key stands for its partition.
 func (c *Cluster) Names(q scan.Query) []string {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
@@ -68,7 +68,7 @@ func (c *Cluster) Names(q scan.Query) []string {
 			listed = k.Bucket
 		}
 		if shown := record.Object.Shown(); len(shown) > 0 && !shown[0].Deleted && k.Type == q.Type &&
-			(q.Bucket == "" || k.Bucket == q.Bucket) && strings.HasPrefix(listed, q.Prefix) && listed >= q.Start {
+			(q.Bucket == "" || k.Bucket == q.Bucket) && strings.HasPrefix(listed, q.Prefix) && listed >= q.Start && q.Part.Has(len(k.Key)) {
 			found[listed] = true
 		}
 	}

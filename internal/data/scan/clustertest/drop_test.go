@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/model/crdt"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
@@ -120,16 +119,7 @@ func TestDropWaitsForUpdatesThatExistOnlyAsHints(t *testing.T) {
 		env.AwaitMetadata(nodes)
 		nodetest.PauseRepair(nodes, true)
 
-		key := ring.Key{Type: "counters", Bucket: "b", Key: "k"}
-		replica := crdt.Replica{Actors: vclock.NewActors(2), Time: vclock.TimeOf(time.Now().Add(-time.Second)), MaxBytes: 1 << 20}
-		record, _, err := crdt.Apply(vclock.Record{}, &crdt.Update{Operation: crdt.Increment(5)}, replica)
-		if err != nil {
-			t.Fatal(err)
-		}
-		order := nodetest.PreferenceIndices(nodes, key)
-		for i := range 2 {
-			nodes[order[3+i]].StoreHint(nodes[order[i]], key, record.Object)
-		}
+		storeHintedCounter(t, nodes, ring.Key{Type: "counters", Bucket: "b", Key: "k"})
 
 		drop := func() nodetest.Response {
 			return nodes[2].Want(http.StatusOK, "DELETE", bucket+"?confirm=b&prefix=k", "")
