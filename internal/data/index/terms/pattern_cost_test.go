@@ -2,6 +2,8 @@ package terms
 
 import (
 	"errors"
+	"math/rand/v2"
+	"regexp/syntax"
 	"strings"
 	"testing"
 )
@@ -20,6 +22,12 @@ func TestWideRangesAreRefusedBeforeTheyAreFolded(t *testing.T) {
 		"after quoted text":      {`\Q[\\E(?i)[` + wide + "]", errTooWide},
 		"open group":             {"(?i)([" + wide + "]", errTooWide},
 		"open class":             {"(?i)[" + wide, errTooWide},
+		"after a leading ]":      {"(?i)[]" + wide + "]", errTooWide},
+		"after a negated ]":      {"(?i)[^]" + wide + "]", errTooWide},
+		"after an escaped ]":     {`(?i)[a\]` + wide + "]", errTooWide},
+		"after a named class":    {"(?i)[[:alpha:]" + wide + "]", errTooWide},
+		"hyphens in text":        {"(?i)" + strings.Repeat("user-张三|", 20) + "admin", nil},
+		"hyphens after a class":  {"(?i)[a-z]" + wide, nil},
 		"without folding":        {"[" + wide + "]", nil},
 		"folding turned off":     {"(?-i)[" + wide + "]", nil},
 		"two wide ranges":        {`(?i)[\x{80}-\x{10FFFF}]+ [^\x{100}-\x{10FFFF}]`, nil},
@@ -68,5 +76,33 @@ func TestMatchReadsOnlyTheStartOfALongTerm(t *testing.T) {
 		if isMatch != c.isMatch || isCostly != c.isCostly || p.MayMatch(c.term) != (isMatch || isCostly) {
 			t.Errorf("%s on %.10q with %d bytes: got %v, %v", c.pattern, c.term, len(c.term), isMatch, err)
 		}
+	}
+}
+
+// The parser refuses a reversed range, and so shows where it takes a hyphen for a range.
+func TestEveryRangeOfTheParserIsCounted(t *testing.T) {
+	const ascending, reversed = `\x{2000}-\x{3000}`, `\x{3000}-\x{2000}`
+	pieces := []string{"[", "[", "]", "]", "^", ":", "-", "a", `\`, `\Q`, `\E`, `\d`, `\pL`, "[:alpha:]", "(", ")"}
+	random := rand.New(rand.NewPCG(1, 2))
+
+	ranges := 0
+	for range 20_000 {
+		var start string
+		for range random.IntN(8) {
+			start += pieces[random.IntN(len(pieces))]
+		}
+
+		_, err := syntax.Parse(start+reversed, syntax.Perl)
+		if refusal, ok := errors.AsType[*syntax.Error](err); !ok || refusal.Code != syntax.ErrInvalidCharRange || refusal.Expr != reversed {
+			continue
+		}
+
+		ranges++
+		if n := countCharactersInRanges(start + ascending); n <= 0x1000 {
+			t.Fatalf("%s has only %d characters in ranges", start+ascending, n)
+		}
+	}
+	if ranges < 1000 {
+		t.Errorf("only %d expressions had a range", ranges)
 	}
 }

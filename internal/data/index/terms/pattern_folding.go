@@ -30,13 +30,22 @@ func parseBounded(expression string) (*syntax.Regexp, error) {
 }
 
 // countCharactersInRanges adds up the widths of the ranges in an expression, which may be invalid.
-// It takes every hyphen for a range, and ignores the characters after the last one with a case.
+// It takes every hyphen that may be in a class for a range, and ignores the characters after the
+// last one with a case.
 func countCharactersInRanges(expression string) (n int) {
 	lastWithCase := rune(unicode.CaseRanges[len(unicode.CaseRanges)-1].Hi)
 
 	tokens := characters.FindAllString(expression, -1)
+	mayBeInClass := false
 	for i := 1; i+1 < len(tokens); i++ {
-		if tokens[i] == "-" {
+		switch {
+		case tokens[i-1] == "[": // Even a ] belongs to the class here.
+			mayBeInClass = true
+		case tokens[i] == "]" && tokens[i-1] != "^" && tokens[i-1] != ":": // A class continues after [^] and [:alpha:].
+			mayBeInClass = false
+		}
+
+		if mayBeInClass && tokens[i] == "-" {
 			low, high := codeOf(tokens[i-1]), min(codeOf(tokens[i+1]), lastWithCase)
 			n += max(0, int(high)-int(low)+1)
 		}
