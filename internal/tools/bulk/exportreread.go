@@ -118,6 +118,9 @@ func hasGarbledMetadata(o *client.Object) bool {
 		return false
 	}
 	for _, v := range o.Values {
+		if strings.Contains(v.ContentEncoding, "\uFFFD") {
+			return true
+		}
 		for _, value := range v.Meta {
 			if strings.Contains(value, "\uFFFD") {
 				return true

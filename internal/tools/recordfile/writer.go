@@ -106,11 +106,18 @@ func checkMetadata(v client.Value) error {
 		}
 	}
 	for name, values := range v.Extra {
-		for _, value := range values {
-			if !utf8.ValidString(value) {
-				return fmt.Errorf("the header %s is not valid UTF-8 and cannot be exported as JSON; "+
-					"rewrite the object with UTF-8 headers", name)
-			}
+		if err := checkHeader(name, values...); err != nil {
+			return err
+		}
+	}
+	return checkHeader("Content-Encoding", v.ContentEncoding)
+}
+
+func checkHeader(name string, values ...string) error {
+	for _, value := range values {
+		if !utf8.ValidString(value) {
+			return fmt.Errorf("the header %s is not valid UTF-8 and cannot be exported as JSON; "+
+				"rewrite the object with UTF-8 headers", name)
 		}
 	}
 	return nil
