@@ -31,14 +31,14 @@ func (r Result) writeStreamedMembers(out *bufio.Writer) {
 	r.Siblings = nil
 	writeMembers(out, r)
 	if siblings == nil {
-		r.writeValue(out, r.streamed[0])
+		r.writeValue(out, r.streamed[0], r.ValueBytes)
 		return
 	}
 	before := `,"siblings":[{`
 	for i, s := range siblings {
 		out.WriteString(before)
 		writeMembers(out, s)
-		s.writeValue(out, r.streamed[i])
+		s.writeValue(out, r.streamed[i], r.ValueBytes)
 		before = "},{"
 	}
 	out.WriteString("}]")
@@ -49,10 +49,11 @@ func writeMembers(out *bufio.Writer, object any) {
 	out.Write(bytes.TrimSuffix(jsonLine(object)[len("{"):], []byte("}\n")))
 }
 
-// writeValue writes a comma and the field that holds the streamed value of v.
-func (v *ResultValue) writeValue(out *bufio.Writer, value []byte) {
+// writeValue writes a comma and the field that holds the streamed value of v. objectBytes is
+// the size of all values of the result.
+func (v *ResultValue) writeValue(out *bufio.Writer, value []byte, objectBytes int64) {
 	if !v.isInline {
-		writeValueField(out, value)
+		writeValueField(out, value, objectBytes)
 		return
 	}
 	out.WriteString(`,"json":`)
@@ -63,13 +64,17 @@ func (v *ResultValue) writeValue(out *bufio.Writer, value []byte) {
 	}
 }
 
+// maxEscapedBytes is the size of the largest object whose values may all grow sixfold, because clients read 64 MiB.
+const maxEscapedBytes = 10 << 20
+
 // needsBase64 reports whether a value is binary. Zeros are valid UTF-8, but their escapes would turn 8 MB into 48 MB, and
-// two such siblings would exceed what clients read. Values within the default limit keep their released form.
-func needsBase64(value []byte) bool {
+// two such siblings would exceed what clients read. Values within the default limit keep their released form, unless
+// their object has many of them.
+func needsBase64(value []byte, objectBytes int64) bool {
 	if !utf8.Valid(value) {
 		return true
 	}
-	if len(value) <= valuesize.DefaultLimit {
+	if len(value) <= valuesize.DefaultLimit && objectBytes <= maxEscapedBytes {
 		return false
 	}
 
@@ -84,9 +89,9 @@ func needsBase64(value []byte) bool {
 }
 
 // writeValueField writes a comma and the JSON field "value" or "base64".
-func writeValueField(out *bufio.Writer, value []byte) {
+func writeValueField(out *bufio.Writer, value []byte, objectBytes int64) {
 	defer out.WriteByte('"')
-	if needsBase64(value) {
+	if needsBase64(value, objectBytes) {
 		out.WriteString(`,"base64":"`)
 		enc := base64.NewEncoder(base64.StdEncoding, out)
 		enc.Write(value)
