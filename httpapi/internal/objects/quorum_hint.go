@@ -63,7 +63,7 @@ const removalHint = "Without a context, a delete or remove must first read the k
 
 // hasMissedRemovalRead reports whether the read before a delete or remove without a context has missed its quorum.
 func (q *Request) hasMissedRemovalRead(missed *quorum.UnsatisfiedError) bool {
-	mayRemove := q.Action == keyops.Update || q.Action == keyops.Delete && !q.HasContext
+	mayRemove := q.removesUnseen || q.Action == keyops.Delete && !q.HasContext
 	return mayRemove && missed != nil && missed.Level == "R" && !missed.Written
 }
 

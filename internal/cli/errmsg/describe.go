@@ -275,7 +275,14 @@ var packageNames = regexp.MustCompile(`(^|\n|[:;,] |\()` +
 	`(?:(?:bench|check|client|datadir|gossip|membership|node|props|quorum|replica|ring|storage|transport|vclock): )+`)
 
 // Plain returns an error's text on one line and without package prefixes such as "storage: ".
-// It also removes a node's advice to add a parameter that commands choose themselves.
+// It also adapts a node's advice about partial results to the commands.
 func Plain(err error) string {
-	return strings.NewReplacer("?\n", "? ", "\n", "; ", "; add partial=true to accept that", "").Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
+	return plainWording.Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
 }
+
+var plainWording = strings.NewReplacer(
+	"?\n", "? ",
+	"\n", "; ",
+	"; add partial=true to accept that", "", // The commands that list keys choose this parameter themselves.
+	"; ask for partial results", "; pass --partial",
+)

@@ -26,7 +26,7 @@ func (r Reading) Explain(c Cover) Cover {
 		}
 	}
 
-	c.Problems = append(c.Problems, "the members and hints that cannot be read are enough for a write quorum")
+	c.Problems = append(c.Problems, "the members and hints that cannot be read are enough for a write quorum of the bucket, so a write may exist only there")
 	return c
 }
 
