@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -151,6 +152,7 @@ func (n *Node) onMissedRings(current ring.Document) error {
 // it as data loss.
 func (n *Node) corruptionObserver() (o storage.Observer) {
 	var count atomic.Int64
+	var droppingIDs sync.Map
 	o.StoreCorrupt = func(name string) {
 		switch {
 		case name != "":
@@ -169,7 +171,7 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 		n.repair.recovery.MarkCorrupt(k.Partition, k.Name)
 		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
 		if claims.IsClaim(k.Name) && n.view.Load() != nil { // Without a view, the store may still be opening.
-			n.dropCorruptID(k)
+			n.dropCorruptID(k, &droppingIDs)
 		}
 	}
 	o.MetadataCorrupt = func() {
@@ -186,8 +188,16 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 
 // dropCorruptID quarantines the corrupt record of a stored request id. No operator can overwrite or delete that record, so
 // without another replica it would fail every backup. It does not block.
-func (n *Node) dropCorruptID(k storage.Key) {
+//
+// dropping holds the keys of the drops in flight. A drop reads the record and reports it again, so a drop that fails would
+// otherwise start the next one.
+func (n *Node) dropCorruptID(k storage.Key, dropping *sync.Map) {
+	if _, isInFlight := dropping.LoadOrStore(k, true); isInFlight {
+		return
+	}
+
 	n.store.Drop(storage.Drop{Key: k, Done: func(_ bool, err error) {
+		dropping.Delete(k)
 		if err != nil {
 			n.log.Warn("could not remove a corrupt stored request id; the next scrub tries again", "partition", k.Partition, "err", err)
 		}

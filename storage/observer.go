@@ -30,7 +30,8 @@ type Observer struct {
 	// the read returns, and before a write that replaces the record is acknowledged. If the record
 	// is unknown, the key's Name is empty or identifies a table block.
 	//
-	// RecordCorrupt may run on any goroutine. It must not block or call the store.
+	// RecordCorrupt may run on any goroutine. It must not block, and may call no method of the store
+	// but Drop, which reports the record again.
 	RecordCorrupt func(Key)
 
 	// HintCorrupt is like RecordCorrupt, but for hints. The name is the hint's Key.Name, or

@@ -1,14 +1,17 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/storage"
 	"cartwheel/storage/storagetest"
 )
 
@@ -49,4 +52,48 @@ func TestCorruptStoredIDNeedsNoOperator(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The removal reads the corrupt record too. If that read started the next removal, a full disk with slow reads would cause an endless loop.
+func TestCorruptStoredIDOnAFullDiskCausesNoLoop(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		const diskBytes = 1 << 40
+
+		nodes := env.StartCluster(1, nodetest.TwoPartitions, disks.Attach(t, diskBytes))
+		disk := disks[nodes[0].Config.Name]
+		nodes[0].Want(204, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+		time.Sleep(time.Second) // The node marks the id as applied.
+
+		nodes[0].Stop()
+		count, err := storagetest.CorruptRecords(filepath.Join(nodes[0].Config.DataDir, "objects"), "/ids")
+		if err != nil || count != 1 {
+			t.Fatalf("%d records are corrupt: %v", count, err)
+		}
+
+		var corruptKey atomic.Pointer[storage.Key]
+		nodes[0].Config.Storage.Observers = []storage.Observer{{RecordCorrupt: func(k storage.Key) { corruptKey.Store(&k) }}}
+		env.Restart(nodes, 0)
+		m := nodes[0]
+
+		disk.Store(0)
+		env.Await("read-only mode", m.IsReadOnly)
+		m.Want(503, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+		time.Sleep(time.Second)
+
+		before := m.Store.Stats().Drops
+		if _, err := m.Store.Get(*corruptKey.Load()); !errors.Is(err, storage.ErrCorrupt) {
+			t.Fatalf("the read of the corrupt record returns %v", err)
+		}
+		time.Sleep(10 * time.Millisecond)
+		if removals := m.Store.Stats().Drops - before; removals != 1 {
+			t.Fatalf("one read has started %d removals", removals)
+		}
+
+		disk.Store(diskBytes)
+		env.Await("the end of read-only mode", func() bool { return !m.IsReadOnly() })
+		m.Want(200, "POST", "/v1/cluster/scrub", "")
+		time.Sleep(5 * time.Minute)
+		nodetest.WantContains(t, m.Want(200, "GET", "/metrics", ""), "\ncartwheel_scrub_unrepaired 0\n")
+	})
 }
