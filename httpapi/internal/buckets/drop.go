@@ -79,7 +79,7 @@ type drop struct {
 	mayMissWrites        atomic.Bool  // such a list has had gaps
 	keptFutureKeys       atomic.Bool  // a key was kept whose timestamp lies in the future
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
-	pageKeys             int          // the size of the next page
+	pageSize             pageSize     // the size of the next page
 	hasCountedKept       bool         // an earlier pass has counted the kept keys
 	freeErr              error        // why expired values may remain; set before the drop ends
 }

@@ -18,10 +18,11 @@ import (
 
 const (
 	// A drop reads a page of keys, and then deletes them together, so that the deletes share their
-	// commits. A page costs a seek in every partition of its part, however few keys it has. The pages therefore
-	// grow until one takes dropPageTime, which limits the age of a row and the burst between two waits.
+	// commits. A page costs several round trips and a seek in every partition of its part, however few
+	// keys it has. The pages therefore grow until their size adds dropPageTime, which limits the age of
+	// a row and the burst between two waits.
 	minDropPageKeys = 16
-	maxDropPageKeys = 1024
+	maxDropPageKeys = 1024 // for all drops of a node together, so that they leave room for clients
 	dropPageBytes   = 4 << 20
 	dropPageTime    = 500 * time.Millisecond
 	// maxDropParts leaves 16 of 256 partitions in a part, so that its deletes still reach many members.
@@ -63,7 +64,10 @@ func firstDropPositions(keys int64) []dropPosition {
 // deleteAll deletes the keys of the drop. A range read also sees writes that exist only as hints, but the
 // delete of a data type removes only what its owner has. Such keys therefore wait for a further pass.
 func (d *drop) deleteAll(ctx context.Context) error {
-	d.pageKeys = minDropPageKeys
+	d.group.drops.Add(1)
+	defer d.group.drops.Add(-1)
+
+	d.pageSize = pageSize{keys: minDropPageKeys}
 	positions := firstDropPositions(d.total.Load())
 
 	for pass := 0; ; pass++ {
@@ -97,6 +101,9 @@ func (d *drop) deleteAll(ctx context.Context) error {
 // returns the first key that must wait, or "".
 func (d *drop) deleteFrom(ctx context.Context, at dropPosition) (firstMissed string, err error) {
 	for isLast := false; !isLast; {
+		share := maxDropPageKeys / int(d.group.drops.Load())
+		d.pageSize.keys = min(d.pageSize.keys, share)
+
 		began := time.Now()
 		var page []scan.Row
 		if page, isLast, err = d.readPage(ctx, at); err != nil || len(page) == 0 {
@@ -114,26 +121,36 @@ func (d *drop) deleteFrom(ctx context.Context, at dropPosition) (firstMissed str
 
 		// The last page of a part can be too short to show the pace.
 		if !isLast {
-			d.pageKeys = nextPageKeys(d.pageKeys, time.Since(began))
+			d.pageSize = d.pageSize.next(time.Since(began))
 		}
 	}
 	return firstMissed, nil
 }
 
-// nextPageKeys returns the size of the page that follows one with the given size and duration.
-func nextPageKeys(keys int, took time.Duration) int {
-	switch {
-	case took < dropPageTime/2:
-		return min(2*keys, maxDropPageKeys)
-	case took > dropPageTime:
-		return max(keys/2, minDropPageKeys)
+// pageSize is the size of a drop's next page.
+type pageSize struct {
+	keys      int
+	fixedTime time.Duration // what a page takes however small it is, as far as the earlier pages show
+}
+
+// next returns the size that follows a page of size s, given its duration.
+func (s pageSize) next(took time.Duration) pageSize {
+	if s.keys == minDropPageKeys || took < s.fixedTime {
+		s.fixedTime = took
 	}
-	return keys
+
+	switch added := took - s.fixedTime; {
+	case added < dropPageTime/2:
+		s.keys = min(2*s.keys, maxDropPageKeys)
+	case added > dropPageTime:
+		s.keys = max(s.keys/2, minDropPageKeys)
+	}
+	return s
 }
 
 func (d *drop) readPage(ctx context.Context, at dropPosition) (page []scan.Row, isLast bool, err error) {
 	err = d.readRange(func(q scan.Query) error {
-		q.Part, q.Start, q.Limit = at.part, at.start, d.pageKeys
+		q.Part, q.Start, q.Limit = at.part, at.start, d.pageSize.keys
 		page, isLast, err = scan.ReadPage(ctx, d.group.cfg.Lister, q, dropPageBytes)
 		return err
 	})

@@ -63,19 +63,24 @@ func (emptyStore) Get(context.Context, quorum.GetRequest) (quorum.GetResult, err
 }
 
 func TestDropPagesFollowThePace(t *testing.T) {
-	for _, c := range []struct {
-		keys int
+	const ms = time.Millisecond
+
+	for name, c := range map[string]struct {
+		size pageSize
 		took time.Duration
-		want int
+		want pageSize
 	}{
-		{16, time.Millisecond, 32},
-		{1024, time.Millisecond, 1024},
-		{256, 400 * time.Millisecond, 256},
-		{256, time.Second, 128},
-		{16, time.Minute, 16},
+		"the first page":             {pageSize{16, 0}, ms, pageSize{32, ms}},
+		"the largest page":           {pageSize{1024, ms}, 2 * ms, pageSize{1024, ms}},
+		"the right pace":             {pageSize{256, ms}, 400 * ms, pageSize{256, ms}},
+		"a slow page":                {pageSize{256, ms}, time.Second, pageSize{128, ms}},
+		"a slow, small page":         {pageSize{21, ms}, time.Minute, pageSize{16, ms}},
+		"the links have become slow": {pageSize{16, ms}, time.Second, pageSize{32, time.Second}},
+		"the links are still slow":   {pageSize{256, time.Second}, 1100 * ms, pageSize{512, time.Second}},
+		"the links are quick again":  {pageSize{256, time.Second}, 10 * ms, pageSize{512, 10 * ms}},
 	} {
-		if got := nextPageKeys(c.keys, c.took); got != c.want {
-			t.Errorf("after %d keys in %v, a page has %d keys, want %d", c.keys, c.took, got, c.want)
+		if got := c.size.next(c.took); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
@@ -69,6 +70,7 @@ type Group struct {
 	lists  chan struct{} // a semaphore for the lists and drops in flight
 
 	shortLists chan struct{} // a semaphore for the short lists that found no free slot in lists
+	drops      atomic.Int64  // the drops that are deleting keys
 }
 
 // New returns the group of bucket routes.
