@@ -169,7 +169,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.StringVar(&format.Decimal, "decimal", "", "decimal separator for --numbers: point (1,234.5) or comma (1.234,5)")
 	f.BoolVar(&format.LiteralQuotes, "literal-quotes", false, "keep the quotation marks of a table as text, for a TSV file that does not quote its fields; false confirms that it does")
 	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb, couchdb, consul or etcd")
-	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
+	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 and has no byte-order mark, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "overwrite the existing values of keys")
 	f.StringVar(&resume, "resume", "", "continue an interrupted load from the `point` that it has printed")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")

@@ -9,9 +9,9 @@
 //
 // A file contains JSON lines, one JSON array of objects, JSON objects that span several lines, or a
 // table with a header row. The columns of a table are separated by commas, semicolons, tabs or
-// vertical bars. The file may be compressed with gzip or zstd. [NewReader] detects the format, the
-// compression, and UTF-8 or UTF-16 from the start of the file, and [Reader.Format] describes the
-// result. Any other encoding must be named in [Options].
+// vertical bars. The file may be compressed with gzip or zstd. [NewReader] detects the format and
+// the compression from the start of the file, and [Reader.Format] describes the result. The text is
+// UTF-8, unless its byte-order mark says UTF-16 or [Options] names another encoding.
 //
 // The same data produces the same [Record] in every format, because a table cell is treated like a
 // JSON string, unless [Options.Numbers] names its column (number.go). JSON objects without a

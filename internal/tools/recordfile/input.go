@@ -3,16 +3,13 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
-
-	"cartwheel/internal/base/filekind"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -22,27 +19,7 @@ import (
 // MiB up to level 19.
 const maxZstdWindow = 32 << 20
 
-// refuseOtherFormat returns an error that names the format of the input, if that is a known format
-// that this package cannot read, such as a spreadsheet.
-func refuseOtherFormat(head []byte) error {
-	kind := filekind.Detect(head)
-	advice := "convert it to CSV or JSON"
-	switch kind.Class {
-	case filekind.Unknown:
-		return nil
-	case filekind.Backup:
-		advice = `use "cartwheel restore" for backups`
-	case filekind.Compressed:
-		advice = "decompress it first"
-	case filekind.Archive:
-		advice = "unpack it, and load its files one at a time"
-	case filekind.Spreadsheet:
-		advice = "save the sheet as CSV"
-	case filekind.Document:
-		advice = "use a CSV or JSON file"
-	}
-	return fmt.Errorf("the input is %s; %s", kind.Name, advice)
-}
+const utf8Mark = "\uFEFF"
 
 // textReader reads the input after decompression and conversion to UTF-8.
 type textReader struct {
@@ -51,9 +28,8 @@ type textReader struct {
 	encoding    string // "" for UTF-8
 }
 
-// newTextReader detects the compression and the encoding from the start of the input. It returns a
-// reader of UTF-8 text without a byte-order mark, in which bare CR line endings become LF. It
-// rejects binary data and known formats without records, such as spreadsheets. encodingName is
+// newTextReader detects the compression from the start of the input. It returns a reader of UTF-8
+// text without a byte-order mark, in which bare CR line endings become LF. encodingName is
 // Options.Encoding.
 func newTextReader(in *sourceReader, encodingName string) (*textReader, error) {
 	raw := bufio.NewReaderSize(in, bufferBytes)
@@ -80,13 +56,7 @@ func newTextReader(in *sourceReader, encodingName string) (*textReader, error) {
 	if u.r != nil {
 		t.compression, t.Reader = u.kind, bufio.NewReaderSize(u, bufferBytes)
 	}
-	if head, err = peekHead(t.Reader, 4); err != nil {
-		return nil, err
-	}
-	if err := refuseOtherFormat(head); err != nil {
-		return nil, err
-	}
-	if err := t.detectEncoding(head, encodingName); err != nil {
+	if err := t.decode(encodingName); err != nil {
 		return nil, err
 	}
 	return t, t.convertCRLineEndings()
@@ -136,83 +106,32 @@ func (t *textReader) bufferedBytes() []byte {
 	return buffered
 }
 
-// detectEncoding adds a decoder that converts the text to UTF-8, if necessary, and skips a
-// byte-order mark. It detects UTF-8 and UTF-16 from head. Any other encoding must be named in
-// encodingName, and is an error otherwise. A byte-order mark or detected UTF-16 overrides the name.
-func (t *textReader) detectEncoding(head []byte, encodingName string) error {
-	var from, named encoding.Encoding
-	if encodingName != "" {
-		var err error
-		if named, err = htmlindex.Get(encodingName); err != nil {
-			return fmt.Errorf("unknown encoding %q; use an HTML encoding name such as utf-8, windows-1252, iso-8859-2 or shift_jis", encodingName)
-		}
+// decode converts the text to UTF-8 from the encoding of its byte-order mark, or else from the named
+// encoding. UTF-8 passes unchanged, because a decoder would hide its invalid bytes from checkText.
+func (t *textReader) decode(encodingName string) error {
+	named, err := htmlindex.Get(cmp.Or(encodingName, "utf-8"))
+	if err != nil {
+		return fmt.Errorf("unknown encoding %q; use an HTML encoding name such as utf-8, windows-1252, iso-8859-2 or shift_jis", encodingName)
 	}
-	switch {
-	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
-		_, err := t.Discard(3)
+	head, err := peekHead(t.Reader, len(utf8Mark))
+	if err != nil {
 		return err
-	case bytes.HasPrefix(head, []byte("\xff\xfe")):
-		t.encoding, from = "UTF-16", unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM)
-	case bytes.HasPrefix(head, []byte("\xfe\xff")):
-		t.encoding, from = "UTF-16", unicode.UTF16(unicode.BigEndian, unicode.ExpectBOM)
-	case len(head) >= 2 && head[0] != 0 && head[1] == 0: // every format starts with an ASCII character
-		t.encoding, from = "UTF-16", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case len(head) >= 2 && head[0] == 0 && head[1] != 0:
-		t.encoding, from = "UTF-16", unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-	case named != nil:
-		from = named
-		if t.encoding, _ = htmlindex.Name(from); t.encoding == "utf-8" {
-			t.encoding = ""
-			return nil
-		}
-	default:
-		return t.refuseLegacyEncoding()
 	}
-	t.Reader = bufio.NewReaderSize(transform.NewReader(t.Reader, from.NewDecoder()), bufferBytes)
-	return nil
-}
 
-// refuseLegacyEncoding returns an error if the buffered text is binary, or has non-ASCII bytes but
-// no valid multi-byte UTF-8 character. The whole file then has another encoding, and failing early
-// avoids storing its first records.
-func (t *textReader) refuseLegacyEncoding() error {
-	buffered := t.bufferedBytes()
-	if !utf8.Valid(buffered) && looksBinary(buffered) {
-		return errors.New("the input is binary data in an unknown format; use a CSV or JSON file")
-	}
-	line, at, found := 1, 0, byte(0)
-	for i := 0; i < len(buffered); {
-		r, size := utf8.DecodeRune(buffered[i:])
-		switch {
-		case r == utf8.RuneError && size == 1 && !utf8.FullRune(buffered[i:]): // a character split by the end of the buffer
-			i = len(buffered)
-			continue
-		case r == utf8.RuneError && size == 1 && found == 0:
-			found, at = buffered[i], line
-		case size > 1:
-			return nil
-		case r == '\n':
-			line++
-		}
-		i += size
-	}
-	if found == 0 {
+	switch {
+	case bytes.HasPrefix(head, []byte(utf8Mark)):
+		_, err := t.Discard(len(utf8Mark))
+		return err
+	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
+		t.encoding = "UTF-16"
+	case named == unicode.UTF8:
 		return nil
+	default:
+		t.encoding, _ = htmlindex.Name(named) // Every result of Get has a name.
 	}
-	return fmt.Errorf("the input is not UTF-8: line %d contains the byte 0x%x; "+
-		"specify the encoding, such as --encoding windows-1252 for Western European Windows files", at, found)
-}
 
-// looksBinary reports whether the input begins with several control characters that text does not contain. NUL does not
-// count, because a crash can leave it in a text file.
-func looksBinary(input []byte) bool {
-	n := 0
-	for _, c := range input[:min(len(input), filekind.HeadBytes)] {
-		if c > 0 && c < '\t' || c > '\r' && c < 0x1b {
-			n++
-		}
-	}
-	return n > 8
+	t.Reader = bufio.NewReaderSize(transform.NewReader(t.Reader, unicode.BOMOverride(named.NewDecoder())), bufferBytes)
+	return nil
 }
 
 // peekHead waits for at least n bytes or the end of the input, and returns all buffered bytes

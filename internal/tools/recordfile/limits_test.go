@@ -52,31 +52,28 @@ func TestRecordsWithArraysAreNotWrappers(t *testing.T) {
 	}
 }
 
-func TestOtherFormatsAreNamed(t *testing.T) {
-	zipped := func(name string) string {
-		var b bytes.Buffer
-		z := zip.NewWriter(&b)
-		if _, err := z.Create(name); err != nil || z.Close() != nil {
-			t.Fatal(err)
-		}
-		return b.String()
-	}
-	var tarred bytes.Buffer
-	if err := tar.NewWriter(&tarred).WriteHeader(&tar.Header{Name: "a"}); err != nil {
+func TestOtherFormatsAreRefused(t *testing.T) {
+	const records = `{"key":"a","value":1}` + "\n" + `{"key":"b","value":2}` + "\n"
+
+	var zipped, tarred bytes.Buffer
+	z := zip.NewWriter(&zipped)
+	if _, err := z.Create("xl/workbook.xml"); err != nil || z.Close() != nil {
 		t.Fatal(err)
 	}
-	for in, want := range map[string]string{
-		"cartwheel backup 1\nH\x00":    `a Cartwheel backup; use "cartwheel restore"`,
-		zipped("people.csv"):           "a zip archive; unpack it",
-		zipped("xl/workbook.xml"):      "an xlsx spreadsheet; save the sheet as CSV",
-		tarred.String():                "a tar archive",
-		"PAR1\x15\x04":                 "a Parquet file",
-		"SQLite format 3\x00":          "an SQLite database",
-		"<?xml version=\"1.0\"?>\n<a>": "an XML document",
-		"<rows>\n<row>a,b</row>":       "an XML document",
-		"\xff\xfe<\x00a\x00/\x00>\x00": "an XML document",
-		"\n<!DOCTYPE html>":            "an HTML page",
-		strings.Repeat("\x01\x90", 20): "binary data in an unknown format",
+	if err := tar.NewWriter(&tarred).WriteHeader(&tar.Header{Name: "a.jsonl", Size: int64(len(records))}); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, in := range []string{
+		"cartwheel backup 1\nH\x00\n" + records,
+		zipped.String(),
+		tarred.String() + records,
+		"PAR1\x15\x04",
+		"SQLite format 3\x00",
+		"<?xml version=\"1.0\"?>\n<a>",
+		"\xff\xfe<\x00h\x00t\x00m\x00l\x00>\x00",
+		"\n<!DOCTYPE html>",
+		strings.Repeat("\x01\x90", 20),
 	} {
 		var packed bytes.Buffer
 		z := gzip.NewWriter(&packed)
@@ -84,8 +81,8 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, file := range []io.Reader{strings.NewReader(in), &packed} {
-			if _, err := recordfile.NewReader(file, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), "the input is "+want) {
-				t.Errorf("%.30q: got %v, want %q", in, err, want)
+			if _, err := recordfile.NewReader(file, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), "the input is not CSV or JSON") {
+				t.Errorf("%.30q: got %v", in, err)
 			}
 		}
 	}

@@ -91,7 +91,8 @@ func trimLineEnding(line []byte) []byte {
 
 var (
 	errNUL = errors.New("found NUL bytes: this part of the file is corrupt (for example after a crash), " +
-		"or is UTF-16 (as appended by PowerShell's >>); create the file again")
+		"or is UTF-16 (as appended by PowerShell's >>); create the file again, " +
+		"or pass --encoding utf-16le or utf-16be if the whole file is UTF-16")
 	errNotUTF8 = errors.New("the text is not valid UTF-8; " +
 		"specify the file's encoding with --encoding (such as windows-1252), or put binary data in value_base64")
 	errUndecodable = errors.New("the text contains characters that are not valid in the file's encoding; save the file as UTF-8")

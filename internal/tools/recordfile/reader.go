@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 
 	"cartwheel/internal/base/jsonsyntax"
@@ -20,7 +21,7 @@ type Options struct {
 	// fields are ignored.
 	Value    string
 	Columns  bool   // store all columns except the key as one JSON object
-	Encoding string // an HTML encoding name (default: detect UTF-8 or UTF-16)
+	Encoding string // an HTML encoding name (default UTF-8), which a byte-order mark overrides
 	// Numbers names the columns of a table that are stored as JSON numbers. It implies Columns.
 	Numbers []string
 	// Decimal is DecimalPoint or DecimalComma. If it is empty, a number that could have either is invalid.
@@ -104,9 +105,6 @@ func detectFormat(in io.Reader, opts Options) (*Reader, error) {
 	case err != nil:
 		return nil, err
 	}
-	if err := refuseOtherFormat(r.text.bufferedBytes()); err != nil { // check again after decoding, for XML and HTML in UTF-16
-		return nil, err
-	}
 	var object outline
 	if isJSON {
 		object = readOutline(r.text, &opts)
@@ -132,6 +130,8 @@ func detectFormat(in io.Reader, opts Options) (*Reader, error) {
 		return r, nil
 	case first == '{' && (object.spansLines || looksLikeJSONStream(r.text.bufferedBytes())):
 		r.formatName, r.parser = "JSON objects", &jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}
+	case first != '{' && first != 0 && otherFormat.Match(r.text.bufferedBytes()): // An archive may contain JSON lines.
+		return nil, errOtherFormat
 	case first == '{' || len(opts.Numbers) == 0 && hasLaterJSONLine(r.text.bufferedBytes()):
 		r.formatName, r.parser = "JSON lines", &jsonLinesParser{l, &opts, transcoded}
 	case first == 0:
@@ -197,6 +197,12 @@ func (r *Reader) skipBlankLines() (lines int, first byte, err error) {
 		}
 	}
 }
+
+var errOtherFormat = errors.New("the input is not CSV or JSON, but binary data, XML or HTML; save a spreadsheet as CSV, unpack an archive, " +
+	`use "cartwheel restore" for a backup, or pass --encoding utf-16le for UTF-16 without a byte-order mark`)
+
+// otherFormat matches the first line of a backup, XML or HTML, and one with a control character that no header has.
+var otherFormat = regexp.MustCompile(`^(?i:cartwheel backup \d+\n|<\?xml |<!doctype html|<html|.*[\x00-\x08])`)
 
 // looksLikeJSONStream reports whether the first JSON object continues after its first line, or is
 // followed by a comma. Such a file cannot be parsed line by line.

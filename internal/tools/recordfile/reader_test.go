@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/tools/recordfile"
 
 	"github.com/klauspost/compress/zstd"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -134,7 +135,6 @@ func TestAllFormatsGiveEqualRecords(t *testing.T) {
 			return string(z.EncodeAll([]byte(s), nil))
 		},
 		"UTF-16 little": utf16(unicode.LittleEndian, unicode.UseBOM), "UTF-16 big": utf16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16 little without mark": utf16(unicode.LittleEndian, unicode.IgnoreBOM), "UTF-16 big without mark": utf16(unicode.BigEndian, unicode.IgnoreBOM),
 	}
 	for form, text := range sampleFiles(t) {
 		for packing, pack := range packings {
@@ -196,8 +196,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 		"nonsense\nno\n":           "line 1: this line is neither a JSON object nor a table header",
 		"sep=;\n":                  "the input has no header and no records",
 		"key\nk1\n":                "the table has a key column but no value column",
-		"key,value\nzo\xeb,x\n":    "the input is not UTF-8: line 2 contains the byte 0xeb; specify the encoding, such as --encoding windows-1252",
-		"PK\x03\x04...":            "the input is a zip archive; unpack it",
+		"key,caf\xe9\nk,x\n":       "line 1: the text is not valid UTF-8; specify the file's encoding with --encoding",
 		"\x00\x00\x00\x00":         "NUL bytes",
 		"key,\"value\nk1,a\n":      "a quoted column name is not closed on this line",
 		"\x1f\x8b\x08":             "the gzip data is truncated",
@@ -233,6 +232,7 @@ func TestInvalidRecordsAreSkipped(t *testing.T) {
 		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" contains a " but is not quoted`}, ""},
 		{"key,value\na,\"x\"y\nb,1\n", "b", []string{`line 2: column "value" has text after its closing quote`}, ""},
 		{"key,value\na,\"ë\xff\nc,d\n\"\nb,1\n", "b", []string{`lines 2 to 4: column "value": the text is not valid UTF-8`}, ""},
+		{"key,value\nzo\xeb,x\nb,1\n", "b", []string{`line 2: column "key": the text is not valid UTF-8; specify the file's encoding`}, ""},
 		{"key,value\nb,ë\na\xc3,\xa9\n", "b", []string{`line 3: column "key": the text is not valid UTF-8`}, ""},
 		{"key,value\na\nb,1,2\n,3\nc,4\n", "c", []string{"line 2: the row has fewer fields", "line 3: the row has more fields than the header has columns; put quotes around any field that contains a comma", `line 4: the key (column "key") is empty`}, ""},
 		{"key,value\na,1\nb,\"x\nc,2\n", "a", nil, `the quoted field on line 3, column "value", is not closed`},
@@ -301,6 +301,37 @@ func TestNamedEncoding(t *testing.T) {
 	found, recordErrs, form, err := readAll(strings.NewReader("key;value\nzo\xeb;5 \x80\n"), recordfile.Options{Encoding: "latin1"})
 	if err != nil || recordErrs != nil || len(found) != 1 || found[0].Key != "zoë" || string(found[0].Values[0].Body) != "5 €" || form != "CSV with semicolons, windows-1252" {
 		t.Errorf("%+v, %q, %q, %v", found, recordErrs, form, err)
+	}
+}
+
+func TestByteOrderMarkOverridesTheNamedEncoding(t *testing.T) {
+	for _, actual := range []encoding.Encoding{unicode.UTF8BOM, unicode.UTF16(unicode.BigEndian, unicode.UseBOM)} {
+		file, err := actual.NewEncoder().String("key,value\nzoë,5 €\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectRecords(t, file, recordfile.Options{Encoding: "latin1"}, "zoë=5 €")
+	}
+}
+
+func TestUTF16WithoutMarkNeedsItsName(t *testing.T) {
+	for name, order := range map[string]unicode.Endianness{"utf-16le": unicode.LittleEndian, "utf-16be": unicode.BigEndian} {
+		for form, text := range sampleFiles(t) {
+			file, err := unicode.UTF16(order, unicode.IgnoreBOM).NewEncoder().String(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			rows, problems := readRows(file, recordfile.Options{})
+			if rows != "" || !strings.Contains(problems, "--encoding utf-16le") {
+				t.Errorf("%s in %s: got %q and the errors %q", form, name, rows, problems)
+			}
+
+			want, _ := readRows(text, recordfile.Options{})
+			if rows, problems := readRows(file, recordfile.Options{Encoding: name}); rows != want || problems != "" {
+				t.Errorf("%s with --encoding %s: got %q and the errors %q", form, name, rows, problems)
+			}
+		}
 	}
 }
 

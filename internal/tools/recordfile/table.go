@@ -116,7 +116,7 @@ func (t *tableParser) adviseOnQuotes(err error) error {
 // repeatsHeader reports whether the current row, which has a cell for each column, has the names of the columns.
 func (t *tableParser) repeatsHeader() bool {
 	for i, name := range t.header {
-		if string(bytes.Trim(t.cell(i), headerPadding+"\uFEFF")) != name {
+		if string(bytes.Trim(t.cell(i), headerPadding+utf8Mark)) != name {
 			return false
 		}
 	}

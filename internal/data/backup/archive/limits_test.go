@@ -19,12 +19,10 @@ func TestErrorNamesOtherFileFormats(t *testing.T) {
 		"":                      "not a Cartwheel backup: it is empty",
 		`{"key":"k","value":1}`: `it is JSON; use "cartwheel load"`,
 		"key,value\n":           `it is text; use "cartwheel load"`,
-		"\x1f\x8b\x08":          "it is compressed with gzip; decompress it first",
-		"PK\x03\x04":            "it is a zip archive",
-		"SQLite format 3\x00":   "it is an SQLite database",
-		strings.Repeat("\x00", 257) + "ustar\x0000": "it is a tar archive; if it holds a backup, unpack it first",
-		"cartwheel backup 1\r\nH":                   "line endings were converted",
-		"cartwheel back":                            "truncated after 14 bytes",
+		"\x1f\x8b\x08":          "unpack a compressed or archived backup first",
+		"backups/monday/manifest" + strings.Repeat("\x00", 77): "unpack a compressed or archived backup first",
+		"cartwheel backup 1\r\nH":                              "line endings were converted",
+		"cartwheel back":                                       "truncated after 14 bytes",
 	} {
 		if _, err := NewReader(strings.NewReader(in)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%.30q: got %v, want %q", in, err, want)

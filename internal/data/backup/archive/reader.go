@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/base/filekind"
 	"cartwheel/internal/base/wire"
 )
 
@@ -47,7 +46,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	case n > 0 && n < len(magic) && strings.HasPrefix(magicPrefix, string(first[:min(n, len(magicPrefix))])):
 		return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrCorrupt, n)
 	case !strings.HasPrefix(string(first), magicPrefix):
-		more, _ := io.ReadAll(io.LimitReader(from, filekind.HeadBytes)) // A read error only makes the message less specific.
+		more, _ := io.ReadAll(io.LimitReader(from, 512)) // A read error only makes the message less specific.
 		return nil, notBackupError(append(first, more...))
 	case first[n-1] == '\r':
 		return nil, fmt.Errorf("%w: its line endings were converted as if it were text; copy it again in binary mode", ErrCorrupt)
@@ -78,15 +77,9 @@ func NewReader(from io.Reader) (*Reader, error) {
 func notBackupError(head []byte) error {
 	const problem = "this is not a Cartwheel backup"
 	text := bytes.TrimLeft(head, "\uFEFF \t\r\n")
-	switch kind := filekind.Detect(head); {
+	switch {
 	case len(head) == 0:
 		return errors.New(problem + ": it is empty")
-	case kind.Class == filekind.Compressed:
-		return fmt.Errorf(`%s: it is %s; decompress it first, or use "cartwheel load" if it holds an export`, problem, kind.Name)
-	case kind.Class == filekind.Archive:
-		return fmt.Errorf("%s: it is %s; if it holds a backup, unpack it first", problem, kind.Name)
-	case kind.Class != filekind.Unknown:
-		return fmt.Errorf("%s: it is %s", problem, kind.Name)
 	case bytes.HasPrefix(text, []byte("{")), bytes.HasPrefix(text, []byte("[")):
 		return errors.New(problem + `: it is JSON; use "cartwheel load" for exports and other JSON files`)
 	case bytes.HasPrefix(head, []byte("\xff\xfe")):
@@ -94,7 +87,7 @@ func notBackupError(head []byte) error {
 	case !bytes.ContainsFunc(head, func(r rune) bool { return r < '\t' }):
 		return errors.New(problem + `: it is text; use "cartwheel load" for CSV and TSV files`)
 	}
-	return errors.New(problem)
+	return errors.New(problem + `: it is other binary data; unpack a compressed or archived backup first, or use "cartwheel load" for an export`)
 }
 
 // decodeHeader decodes the payload of a header frame.
