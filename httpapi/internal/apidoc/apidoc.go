@@ -3,7 +3,6 @@
 package apidoc
 
 import (
-	"bytes"
 	_ "embed"
 	"errors"
 	"maps"
@@ -11,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"cartwheel/internal/server/web"
 )
@@ -58,11 +57,7 @@ func encode(doc object) ([]byte, error) {
 		delete(ordered.Others, name)
 	}
 
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
-	err := errors.Join(encoder.Encode(ordered), encoder.Close())
-	return out.Bytes(), err
+	return yaml.Dump(ordered, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
 }
 
 // merge applies a merge patch (RFC 7386), in which null removes a member.

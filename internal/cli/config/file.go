@@ -2,20 +2,14 @@ package config
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"cartwheel/internal/base/smallfile"
 	"cartwheel/internal/server/auth"
@@ -79,19 +73,26 @@ func parseFile(path string, data []byte) (given layer, ignored []string, err err
 // returns the valid settings, the parts of the file that have no effect, and the errors. It
 // continues after an invalid setting, up to maxFileErrors errors.
 func parseSettings(data []byte) (given layer, ignored []string, mistakes []fileError) {
-	text, m := decodeText(data)
-	if m != nil {
-		return nil, nil, []fileError{*m}
+	if len(data) > maxConfigBytes {
+		return nil, nil, []fileError{{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}}
 	}
+	if err := auth.CheckDirectives(data); err != nil {
+		return nil, nil, []fileError{{0, err.Error()}}
+	}
+
 	var document yaml.Node
-	decoder := yaml.NewDecoder(strings.NewReader(text))
-	err := decoder.Decode(&document)
-	if errors.Is(err, io.EOF) || err == nil && document.Content[0].Tag == "!!null" {
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	switch err := decoder.Decode(&document); {
+	case errors.Is(err, io.EOF), err == nil && document.Content[0].Tag == "!!null":
 		return nil, nil, nil // the file has only comments
+	case err != nil:
+		return nil, nil, []fileError{describeSyntaxError(err)}
+	case document.Content[0].Kind == yaml.ScalarNode:
+		return nil, nil, []fileError{{document.Content[0].Line, fmt.Sprintf("%.60q is not a setting; %s", document.Content[0].Value, syntaxAdvice)}}
+	case document.Content[0].Kind != yaml.MappingNode:
+		return nil, nil, []fileError{{document.Content[0].Line, "the file contains no settings; " + syntaxAdvice}}
 	}
-	if err != nil || document.Content[0].Kind != yaml.MappingNode {
-		return nil, nil, []fileError{locateSyntaxError(text, err)}
-	}
+
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
 		ignored = append(ignored, `everything after the second "---"`)
 	}
@@ -168,98 +169,23 @@ func flagValueFromYAML(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 	return "", "must not contain nested settings: " + wanted
 }
 
-// decodeText converts data to UTF-8 without a byte order mark. It returns an error if the file is
-// too large, has a forbidden YAML directive, or is not text.
-func decodeText(data []byte) (string, *fileError) {
-	if len(data) > maxConfigBytes {
-		return "", &fileError{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}
+const syntaxAdvice = "write each setting as NAME: VALUE without indentation, with a plain space after the colon, " +
+	"and quote a value that has special characters"
+
+// describeSyntaxError converts an error of the YAML parser. The parser may notice a mistake only on
+// a later line, so the text also names the start of the construct that it was reading.
+func describeSyntaxError(err error) fileError {
+	e, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
+		return fileError{0, "invalid YAML: " + err.Error()}
 	}
-	if err := auth.CheckDirectives(data); err != nil {
-		return "", &fileError{0, err.Error()}
+	if e.Stage == yaml.ReaderStage {
+		return fileError{0, "the file is not valid text: " + e.Message + "; save it as UTF-8"}
 	}
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if bytes.HasPrefix(data, []byte(mark)) {
-			units := make([]uint16, len(data)/2-1)
-			for i := range units {
-				units[i] = order.Uint16(data[2+2*i:])
-			}
-			return string(utf16.Decode(units)), nil
-		}
+
+	problem := e.Message
+	if e.ContextMsg != "" && e.ContextMark.Line != e.Mark.Line {
+		problem += fmt.Sprintf(" %s that starts on line %d", e.ContextMsg, e.ContextMark.Line)
 	}
-	if bytes.IndexByte(data, 0) >= 0 {
-		return "", &fileError{0, "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"}
-	}
-	for i, line := range bytes.Split(data, []byte("\n")) {
-		if !utf8.Valid(line) {
-			return "", &fileError{i + 1, "the line is not valid UTF-8; save the file as UTF-8"}
-		}
-	}
-	return strings.TrimPrefix(string(data), "\ufeff"), nil
+	return fileError{e.Mark.Line, "invalid YAML: " + problem + "; " + syntaxAdvice}
 }
-
-// maxReparsedBytes limits the search for the line with a syntax error, which parses the file again for each line. For a
-// file that would need more, the message is the parser's own.
-const maxReparsedBytes = 4 << 20
-
-// locateSyntaxError explains why text is not a YAML mapping, and finds the line to correct. err is
-// the parser's error, or nil if text is valid YAML of another kind.
-func locateSyntaxError(text string, err error) fileError {
-	reason, line := "the file contains no settings", 1
-	if err != nil {
-		place := yamlLine.FindStringSubmatch(err.Error())
-		reason = "invalid YAML: " + strings.TrimPrefix(err.Error(), place[0]) + "; look for an unclosed quote or bracket"
-		line, _ = strconv.Atoi(cmp.Or(place[1], "1")) // the pattern matches only digits
-	}
-	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
-	if len(lines)*len(text) > maxReparsedBytes || strings.HasPrefix(text, "{") { // no prefix of a JSON document is valid
-		return fileError{line, reason}
-	}
-	// The parser reports the line at which it gave up, which can be far from the error. The line to
-	// correct is the first one after the longest prefix that is a valid mapping.
-	line = len(lines)
-	for line > 1 && !isMapping(strings.Join(lines[:line-1], "\n")) {
-		line--
-	}
-	return fileError{line, cmp.Or(explainSyntaxError(strings.TrimRight(lines[line-1], " \r")), reason)}
-}
-
-// isMapping reports whether text is a valid YAML mapping or is empty.
-func isMapping(text string) bool {
-	var document yaml.Node
-	err := yaml.Unmarshal([]byte(text), &document)
-	return err == nil && (document.IsZero() || document.Content[0].Kind == yaml.MappingNode || document.Content[0].Tag == "!!null")
-}
-
-var (
-	yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
-	// settingLine matches a line of the form NAME: VALUE with any indentation, and captures the
-	// value.
-	settingLine = regexp.MustCompile(`^\s*["']?[A-Za-z_-]+["']?\s*:(?:\s+(.*))?$`)
-)
-
-// explainSyntaxError describes a common mistake in a line that YAML rejects. It returns "" if it
-// recognizes none.
-func explainSyntaxError(line string) string {
-	body := strings.TrimLeft(line, " \t")
-	setting := settingLine.FindStringSubmatch(line)
-	switch {
-	case strings.Contains(line[:len(line)-len(body)], "\t"):
-		return "the line starts with a tab, which YAML does not allow; do not indent settings, and indent list items with spaces"
-	case strings.Contains(line, ":\u00a0"):
-		return "the colon is followed by a non-breaking space; replace it with an ordinary space"
-	case setting != nil && body != line:
-		return "the setting is indented; remove the indentation"
-	case setting != nil && strings.ContainsAny(setting[1][:min(1, len(setting[1]))], "@`%*"),
-		setting != nil && unquotedColon.MatchString(setting[1]):
-		return "the value contains characters that are special in YAML; put it in quotes"
-	case setting != nil || body != line:
-		return ""
-	case strings.HasPrefix(line, "- "):
-		return "the line starts with a dash, but the settings must not be a list; use NAME: VALUE"
-	}
-	return fmt.Sprintf("%.60q is not a setting: use NAME: VALUE, with a space after the colon", line)
-}
-
-// unquotedColon matches a value without quotes or brackets that contains a colon, which YAML would
-// parse as another mapping.
-var unquotedColon = regexp.MustCompile(`^[^"'\[{].*:(\s|$)`)

@@ -11,19 +11,11 @@ func TestConfigurationLimits(t *testing.T) {
 		{"zone: " + strings.Repeat("a", 70_000), "zone is longer than 64 KiB"},
 		{strings.Repeat("a: b\n", 1000), "line 101: stopped checking after 100 errors"},
 		{"%TAG !a! b\n---\n[]", "%TAG directive"},
-		{"name:\u00a0a\ndata: d", "non-breaking space"},
+		{"name:\u00a0a\ndata: d", "with a plain space after the colon"},
 		{strings.Repeat("#", maxConfigBytes+1), "larger than 1 MiB"},
 	} {
 		if _, _, err := Check("f", []byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.20q: %.200v, want %q", c.text, err, c.want)
 		}
-	}
-}
-
-func TestSyntaxErrorInALargeFileIsNotParsedForEachLine(t *testing.T) {
-	const lines, items = 200, 100
-	data := []byte("join: [\n" + strings.Repeat(strings.Repeat("a,", items)+"\n", lines))
-	if n := testing.AllocsPerRun(1, func() { Check("f", data) }); n > 20*lines*items {
-		t.Errorf("%v allocations for %d items", n, lines*items)
 	}
 }

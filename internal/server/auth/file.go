@@ -12,7 +12,7 @@ import (
 
 	"cartwheel/internal/base/fsync"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"cartwheel/internal/base/smallfile"
 	"cartwheel/internal/base/userfile"

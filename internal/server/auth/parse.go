@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // tokensFile is a parsed tokens file. It keeps the YAML document so that edits preserve comments.

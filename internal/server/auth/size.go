@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxItems limits the keys, values and list items of a tokens file. The YAML parser needs several hundred bytes for each.
