@@ -3,7 +3,8 @@
 //
 // The standard library does not suit this job. Its messages and offsets differ between releases of
 // Go. Since Go 1.27, each of its syntax errors also copies the names of all enclosing objects, which
-// takes many times the size of the text. This package needs one byte for each level of nesting.
+// takes many times the size of the text. It also stops at 10,000 levels, but indexes must find the terms
+// of any JSON. This package needs one byte for each level of nesting.
 package jsonsyntax
 
 import (

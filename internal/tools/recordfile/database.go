@@ -9,6 +9,7 @@ import (
 	"regexp"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // Database names another database whose exports a [Reader] can convert.
@@ -45,8 +46,7 @@ func (d Database) arrayName() string {
 // parseDocument converts a valid JSON object from an export of o.From to a record. The value is the whole document,
 // including the fields of its key.
 func (o *Options) parseDocument(text []byte) (rec Record, err error) {
-	var s scanner
-	if s.scan(text); s.deepest > maxDocumentDepth && o.From != CouchDB {
+	if o.From != CouchDB && jsonsyntax.IsDeeperThan(text, maxDocumentDepth) {
 		return rec, errDocumentTooDeep
 	}
 	var document []byte

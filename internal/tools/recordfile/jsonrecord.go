@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/jsonsyntax"
 )
 
 // These errors describe an invalid record.
@@ -59,8 +58,8 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if len(text) == 0 || text[0] != '{' { // an array, or part of a multi-line object
 		return rec, errNoObject
 	}
-	if !jsonsyntax.IsValid(text) {
-		return rec, explainSyntaxError(text)
+	if err := checkSyntax(text); err != nil {
+		return rec, err
 	}
 	if o.entries != nil {
 		return o.entries.decode(text)

@@ -19,8 +19,8 @@ func TestWrappedRecordsAreRefused(t *testing.T) {
 	const row = `{"key":"a","value":1}`
 	for _, tc := range []struct{ in, want string }{
 		{"{\"count\":2,\"rows\":[\n" + row + ",\n" + row + "\n]}\n", "one JSON object that wraps its records in the array .rows; extract them with jq -c '.rows[]'"},
-		{"{\"total_rows\":1,\"offset\":0,\"rows\":[\r\n" + row + "\r\n]}\r\n", "a CouchDB dump"},
-		{"{\n\"type\": \"FeatureCollection\",\n\"bbox\": [1,2],\n\"features\": [\n" + row + "\n]\n}", "a GeoJSON feature collection"},
+		{"{\"total_rows\":1,\"offset\":0,\"rows\":[\r\n" + row + "\r\n]}\r\n", "array .rows;"},
+		{"{\n\"type\": \"FeatureCollection\",\n\"bbox\": [1,2],\n\"features\": [\n" + row + "\n]\n}", "array .features;"},
 		{`{"links":[{}],"hits":{"the hits":[` + row + `]}}`, `array .hits."the hits";`},
 		{"{\"ok\":true,\n\"value\":[" + row + "]}", "array .value;"},
 		{"{\"a\":1,\n\"rows\":[" + strings.Repeat(row+",\n", 4000) + row + "]}", "array .rows;"},

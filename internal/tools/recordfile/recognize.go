@@ -1,8 +1,7 @@
 package recordfile
 
 import (
-	"encoding/json"
-	"fmt"
+	"encoding/json/jsontext"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,22 +32,21 @@ func (s *Suggestion) isRequired(opts *Options) bool {
 // looksLikeEntry reports whether the object has a key, the numeric field marker and only known fields, and whether its value
 // can be base64. The outline lacks a value that is longer than the read buffer.
 func (o outline) looksLikeEntry(marker string, known []string) bool {
-	fields := map[string]json.Token{}
+	folded := outline{fields: map[string]jsontext.Token{}}
 	for name, token := range o.fields {
 		name = foldCase(name)
 		if !slices.Contains(known, name) {
 			return false
 		}
-		fields[name] = token
+		folded.fields[name] = token
 	}
 
-	if fields["value"] != nil {
-		text, isString := fields["value"].(string)
-		if _, err := decodeBase64("value", []byte(text)); err != nil || !isString {
+	if value := folded.fields["value"]; folded.has("value") {
+		if _, err := decodeBase64("value", []byte(value.String())); err != nil || value.Kind() != '"' {
 			return false
 		}
 	}
-	return fields["key"] != nil && shortNumber.MatchString(fmt.Sprint(fields[marker]))
+	return folded.has("key") && shortNumber.MatchString(folded.fields[marker].String())
 }
 
 var (

@@ -3,16 +3,16 @@ package recordfile
 import (
 	"bytes"
 	"encoding/json/jsontext"
-	"errors"
 	"fmt"
 
 	"cartwheel/internal/base/jsonsyntax"
 )
 
 // scanner finds the end of a JSON object or array in a sequence of chunks. It only tracks quotes
-// and brackets, and leaves validation to the parser.
+// and brackets, and leaves validation to the parser. A jsontext.Decoder could not continue after an
+// invalid record, or skip a long record without buffering it.
 type scanner struct {
-	depth, deepest  int
+	depth           int
 	commas          int // number of commas outside of strings
 	quoted, escaped bool
 }
@@ -31,7 +31,6 @@ func (s *scanner) scan(b []byte) (n int, done bool) {
 			s.quoted = true
 		case c == '{' || c == '[':
 			s.depth++
-			s.deepest = max(s.deepest, s.depth)
 		case c == ',':
 			s.commas++
 		case c == '}' || c == ']':
@@ -96,37 +95,20 @@ func jsonTypeName(raw []byte) string {
 	return "number"
 }
 
-// explainSyntaxError returns an error with advice for text that starts with "{" but is not valid
-// JSON.
-func explainSyntaxError(text []byte) error {
-	var s scanner
-	n, done := s.scan(text)
-	if s.deepest > jsonsyntax.MaxDepth {
-		return errTooDeep
-	}
-	if done {
-		if rest := bytes.TrimSpace(text[n:]); len(rest) > 0 && jsonsyntax.IsValid(text[:n]) {
-			return fmt.Errorf("unexpected data after the object; %w", errNoObject)
-		}
-	}
+// checkSyntax returns an error unless text, which starts with "{", is exactly one valid JSON object.
+func checkSyntax(text []byte) error {
 	mistake := jsonsyntax.FindMistake(text)
-	if mistake == nil || mistake.Offset >= len(text)-1 && !bytes.HasSuffix(text, []byte("}")) {
-		return fmt.Errorf("the JSON object is incomplete; %w", errNoObject)
-	}
-	at := min(mistake.Offset, len(text)-1)
-	word := text[at:]
-	if i := bytes.IndexAny(word[1:], whitespace+",:]}"); i >= 0 {
-		word = word[:i+1]
-	}
 	switch {
-	case bytes.HasPrefix(word, []byte("T")) || bytes.HasPrefix(word, []byte("F")) || bytes.HasPrefix(word, []byte("None")):
-		return errors.New("JSON requires true, false and null in lower case")
-	case bytes.HasPrefix(word, []byte("N")) || bytes.HasPrefix(word, []byte("I")) || bytes.HasPrefix(word, []byte("-I")):
-		return errors.New("JSON does not allow NaN or Infinity; use null or a string")
-	case word[0] < ' ':
-		return errors.New(`a JSON string contains a line break, a tab or another control character; escape it as \n, \t or \u0001`)
-	case word[0] == '\'':
-		return errors.New("JSON strings must be in double quotes, not single quotes")
+	case mistake == nil:
+		return nil
+	case jsonsyntax.IsDeeperThan(text, jsonsyntax.MaxDepth):
+		return errTooDeep
+	case mistake.Offset == len(text):
+		return fmt.Errorf("the JSON object is incomplete; %w", errNoObject)
+	case jsonsyntax.IsValid(text[:mistake.Offset]):
+		return fmt.Errorf("unexpected data after the object; %w", errNoObject)
+	case bytes.IndexByte([]byte("NITF"), text[mistake.Offset]) >= 0: // Python writes these words.
+		return fmt.Errorf("invalid JSON: %s; JSON has no NaN, Infinity, None, True or False", mistake.Message)
 	}
-	return errors.New("invalid JSON; check the quotes, commas and brackets")
+	return fmt.Errorf("invalid JSON: %s", mistake.Message)
 }
