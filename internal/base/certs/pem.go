@@ -11,6 +11,9 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // maxPEMFileBytes limits the size of a PEM file. It is several times the size of a bundle of all
@@ -41,22 +44,19 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, limit))
 }
 
-// Tidy returns a copy of a PEM file's content without the artifacts that text editors add. It
-// removes the indentation of each line, and all NUL and non-ASCII bytes, which drops byte order
-// marks and turns UTF-16 into ASCII. If the content has no LF, Tidy also replaces each CR with LF.
-func Tidy(data []byte) []byte {
-	if !bytes.Contains(data, []byte("\n")) {
-		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
-	}
-	var clean []byte
-	for _, b := range data {
-		indent := (b == ' ' || b == '\t') && (len(clean) == 0 || clean[len(clean)-1] == '\n')
-		if b != 0 && b < 0x80 && !indent {
-			clean = append(clean, b)
-		}
+// Tidy returns the text of a PEM or token file without the artifacts that text editors add. It
+// decodes UTF-16 that has a byte order mark, ends each line with LF, and removes empty lines and the
+// padding of the other lines.
+func Tidy(data []byte) (clean []byte) {
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // Decoders replace invalid input instead of failing.
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		clean = append(append(clean, bytes.Trim(line, linePadding)...), '\n')
 	}
 	return clean
 }
+
+// linePadding includes the invisible characters that come from web pages, and the byte order marks of joined files.
+const linePadding = " \t\u00a0\u200b\ufeff"
 
 // CheckPEM returns an error if the content of a PEM file has a truncated or corrupt block, or an
 // oversized key. encoding/pem silently skips a corrupt block, so without this check a partial list

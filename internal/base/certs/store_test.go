@@ -92,6 +92,8 @@ func TestReloadToleratesEditorChanges(t *testing.T) {
 		"BOM":              func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) },
 		"CRLF, blanks":     func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte(" \r\n  ")) },
 		"CR":               func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte("\r")) },
+		"joined with BOMs": func(b []byte) []byte { return append([]byte("\ufeff# ours\n\ufeff"), b...) },
+		"from a web page":  func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte("\u200b\n\u00a0")) },
 		"no final newline": bytes.TrimSpace,
 		"UTF-16": func(b []byte) []byte {
 			return slices.Concat([]byte{0xff, 0xfe}, bytes.Join(bytes.Split(b, nil), []byte{0}), []byte{0})

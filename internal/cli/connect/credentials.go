@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -147,14 +146,13 @@ func readKeyPair(cert, key string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// readPEM reads and tidies a PEM file, and returns an error if the file is truncated. what names
+// readPEM reads a PEM file, and returns an error if the file is truncated. what names
 // the content in error messages.
 func readPEM(what, file string) ([]byte, error) {
 	text, err := readCredential(what, file)
 	if err != nil {
 		return nil, err
 	}
-	text = certs.Tidy(text)
 	return text, certs.CheckPEM(file, text)
 }
 
@@ -162,8 +160,7 @@ func readPEM(what, file string) ([]byte, error) {
 // system's CA bundle.
 const maxCredentialBytes = 4 << 20
 
-// readCredential reads a file and keeps only its ASCII characters other than NUL. Tokens and PEM
-// are ASCII, so this decodes UTF-16 and removes byte order marks. It rejects a path that fails
+// readCredential returns the text of a file after [certs.Tidy]. It rejects a path that fails
 // [config.CheckPath], and a file above maxCredentialBytes. what names the content in error
 // messages.
 func readCredential(what, file string) (text []byte, err error) {
@@ -178,12 +175,7 @@ func readCredential(what, file string) (text []byte, err error) {
 	if len(text) > maxCredentialBytes {
 		return nil, fmt.Errorf("%s is larger than %d MiB, which is too large for a %s file", file, maxCredentialBytes>>20, what)
 	}
-	return bytes.Map(func(r rune) rune {
-		if r == 0 || r > '~' {
-			return -1
-		}
-		return r
-	}, text), err
+	return certs.Tidy(text), err
 }
 
 // clientCertificateFault explains why the node that sent request will reject the client
