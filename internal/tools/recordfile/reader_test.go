@@ -230,6 +230,7 @@ func TestInvalidRecordsAreSkipped(t *testing.T) {
 		err   string
 	}{
 		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" contains a " but is not quoted`}, ""},
+		{"key,value\n5\" pipe,\"notes\nx,1\nend\"\nb,1\n", "b", []string{`lines 2 to 4: column "key" contains a " but is not quoted`}, ""},
 		{"key,value\na,\"x\"y\nb,1\n", "b", []string{`line 2: column "value" has text after its closing quote`}, ""},
 		{"key,value\na,\"ë\xff\nc,d\n\"\nb,1\n", "b", []string{`lines 2 to 4: column "value": the text is not valid UTF-8`}, ""},
 		{"key,value\nzo\xeb,x\nb,1\n", "b", []string{`line 2: column "key": the text is not valid UTF-8; specify the file's encoding`}, ""},

@@ -14,9 +14,10 @@ import (
 // tableParser parses one record from each row of a CSV or TSV file. It follows RFC 4180, with any
 // separator, unless Options.LiteralQuotes turns quoting off.
 //
-// It does not use encoding/csv, for two reasons. That package turns CR LF inside a quoted field
-// into LF, so the same data would give a different value than in JSON. It also buffers an
-// unterminated quoted field without any limit.
+// It does not use encoding/csv, for three reasons. That package turns CR LF inside a quoted field
+// into LF, so the same data would give a different value than in JSON. After a stray quotation mark,
+// it continues on the next line, and returns the lines of a quoted field as rows. It also limits
+// neither the length of a field nor the number of fields.
 type tableParser struct {
 	lines *lineReader
 	sep   byte
