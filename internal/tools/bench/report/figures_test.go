@@ -3,6 +3,7 @@ package report
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -188,5 +189,16 @@ func TestPageSaysThatARateSlowsTheWritersOfVersions(t *testing.T) {
 		if notes := strings.Join(stalenessSection(run).Notes, " "); strings.Contains(notes, "--rate") != (rate > 0) {
 			t.Errorf("the rate %v has the notes %s", rate, notes)
 		}
+	}
+}
+
+// A label hides only the lines that were drawn before it.
+func TestNoLineCrossesALabelOfTheTradeOffChart(t *testing.T) {
+	c, _ := tradeOffChart(sampleRun())
+	shapes := c.layOut(tradeOffWidth).shapes
+
+	firstLabel := slices.IndexFunc(shapes, func(s shape) bool { return s.halo })
+	if firstLabel < 0 || slices.ContainsFunc(shapes[firstLabel:], func(s shape) bool { return s.width > 0 }) {
+		t.Errorf("a line is drawn after the first label, which is shape %d", firstLabel)
 	}
 }

@@ -115,6 +115,7 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, judged 
 		marks[i] = p.position(staleShare(c.StaleReads), math.Log10(meanLatency(c)))
 		taken = append(taken, rectangle{marks[i].x - markRadius, marks[i].y - markRadius, marks[i].x + markRadius, marks[i].y + markRadius})
 	}
+	var labels drawing // The labels come after all lines, so that no line crosses a label.
 	for i, c := range cells {
 		name := strings.ReplaceAll(cellName(c), "_quorum", "") // The full words are too long for a label.
 		text := strings.TrimPrefix(name, prefix) + ": " + formatMicros(meanLatency(c))
@@ -139,11 +140,12 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, judged 
 		}
 		p.drawLine(mutedColor, 0.75, nil, marks[i], point{near.x + (anchor*2-1)*3, near.y})
 		for j, line := range lines {
-			p.drawText(inkColor, labelSize, anchor, point{near.x, near.y + 4 + float64(j)*labelHeight}, line)
-			p.shapes[len(p.shapes)-1].bold = i == 0 && highlight
-			p.shapes[len(p.shapes)-1].halo = true
+			labels.drawText(inkColor, labelSize, anchor, point{near.x, near.y + 4 + float64(j)*labelHeight}, line)
+			labels.shapes[len(labels.shapes)-1].bold = i == 0 && highlight
+			labels.shapes[len(labels.shapes)-1].halo = true
 		}
 	}
+	p.shapes = append(p.shapes, labels.shapes...)
 	for i, c := range cells {
 		style := noOverlapMark
 		if c.Overlap {
