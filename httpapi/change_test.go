@@ -300,7 +300,7 @@ func TestRiskyChangesRequireForce(t *testing.T) {
 		{`{"remove":["n1","n3"]}`, `data may be lost: two members are a write quorum; set \"force\": true`, 409},
 		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["data may be lost`, 200},
 		{`{"remove":["n1","n3"],"force":true}`, `"refused":["data may be lost`, 202},
-		{`{"join":["n5"]}`, `n5 would receive 0.0 MiB but has only 0.0 MiB available (it needs 0.0 MiB, including space for compaction); set \"force\"`, 409},
+		{`{"join":["n5"]}`, `n5 would receive 9.2 KiB but has only 100 B available (it needs 18 KiB, including space for compaction); set \"force\"`, 409},
 		{`{"join":["n5"],"force":true}`, `"refused":["n5 would receive`, 202},
 	} {
 		c, a := newFakeChanges(t)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
@@ -80,7 +81,7 @@ func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 				full := onDisk(t, cfg.Dir)
 				time.Sleep(idle)
 				now, live := onDisk(t, cfg.Dir), int64(c.records*c.size)
-				t.Logf("%s before, %s after, %s of values", engine.Megabytes(full), engine.Megabytes(now), engine.Megabytes(live))
+				t.Logf("%s before, %s after, %s of values", humanize.Bytes(full), humanize.Bytes(now), humanize.Bytes(live))
 				if rounds := s.Stats().Reclaims; now > live*12/10+mib/4 || rounds != 1 {
 					t.Errorf("the space has not come back in one round: %d rounds", rounds)
 				}
@@ -178,7 +179,7 @@ func TestLatencyWhileReclaiming(t *testing.T) {
 		go func() { defer close(done); during() }()
 		gets, puts := c.latencies(s, done)
 		t.Logf("%-10s %4.1f s  get p50 %8v p99 %8v  put p50 %8v p99 %8v  tables %s", what, time.Since(began).Seconds(),
-			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], engine.Megabytes(s.db.TableBytes.Load()))
+			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], humanize.Bytes(s.db.TableBytes.Load()))
 	}
 	calm := func() { time.Sleep(8 * time.Second) } // real time, because this is a measurement
 	measure("calm", calm)

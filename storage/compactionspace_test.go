@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"cartwheel/storage/internal/engine"
+	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/lsm"
 )
 
@@ -86,7 +86,7 @@ func TestLevelsCountCompactedDataOnce(t *testing.T) {
 		done := any(db.DB).(lsm.PatchedDB).CompactSoon(0, 0, math.MaxInt64, nil)
 		for len(done) == 0 {
 			if now := size(); now > before+mib/4 {
-				t.Fatalf("the levels have grown from %s to %s", engine.Megabytes(before), engine.Megabytes(now))
+				t.Fatalf("the levels have grown from %s to %s", humanize.Bytes(before), humanize.Bytes(now))
 			}
 		}
 		if !<-done {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
@@ -30,7 +31,7 @@ func TestDeletionsOfDerivedEntriesLeaveRoomForCompactions(t *testing.T) {
 		_, trimErr := s.TrimChangeLog(testScope, time.Time{}, 0)
 		dropErr := s.DeleteUnusedIndexes(func(int) error { return nil })
 		if !errors.Is(trimErr, c.want) || !errors.Is(dropErr, c.want) {
-			t.Errorf("%s free: the errors are %v and %v, want %v", engine.Megabytes(c.free), trimErr, dropErr, c.want)
+			t.Errorf("%s free: the errors are %v and %v, want %v", humanize.Bytes(c.free), trimErr, dropErr, c.want)
 		}
 	}
 }
@@ -72,7 +73,7 @@ func TestIndexEntriesOfWritesRespectTheReserve(t *testing.T) {
 					open.Wait()
 					synctest.Wait()
 					if errs[0] != nil || d.free() < d.used() {
-						t.Fatalf("step %d left %s free to compact %s; first error: %v", step, engine.Megabytes(d.free()), engine.Megabytes(d.used()), errs[0])
+						t.Fatalf("step %d left %s free to compact %s; first error: %v", step, humanize.Bytes(d.free()), humanize.Bytes(d.used()), errs[0])
 					}
 				}
 			})

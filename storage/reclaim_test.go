@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
@@ -90,7 +91,7 @@ func (c recordSet) remove(s *Store, tombstones bool) {
 func (c recordSet) checkShrinks(s *Store, full int64) {
 	time.Sleep(time.Minute)
 	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
-	c.t.Logf("%s before, %s after, %s of values", engine.Megabytes(full), engine.Megabytes(now), engine.Megabytes(live))
+	c.t.Logf("%s before, %s after, %s of values", humanize.Bytes(full), humanize.Bytes(now), humanize.Bytes(live))
 	if now > live*13/10 || s.db.DeletedBytes.Load() != 0 {
 		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.db.DeletedBytes.Load())
 	}
@@ -138,7 +139,7 @@ func TestDeletedSpaceIsReclaimed(t *testing.T) {
 					free.Store(engine.MinimumSpace(cfg.MemTableBytes) + mib)
 					time.Sleep(time.Minute)
 					if now := onDisk(t, cfg.Dir); now < full*8/10 {
-						t.Errorf("tables were rewritten without room for them: %s", engine.Megabytes(now))
+						t.Errorf("tables were rewritten without room for them: %s", humanize.Bytes(now))
 					}
 					free.Store(1 << 40)
 				}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
@@ -88,7 +89,7 @@ func (g *spaceGate) enterReadOnly(before *spaceMode, d engine.DiskState) {
 
 // describeShortage says what a full disk lacks before the store can leave read-only mode.
 func describeShortage(d engine.DiskState) string {
-	bytes := fmt.Sprintf("%s free, %s needed", engine.Megabytes(d.Free), engine.Megabytes(d.ResumeAt()))
+	bytes := fmt.Sprintf("%s free, %s needed", humanize.Bytes(d.Free), humanize.Bytes(d.ResumeAt()))
 	if !d.LowOnInodes(true) {
 		return bytes
 	}

@@ -3,16 +3,9 @@ package humanize
 import "testing"
 
 func TestSizes(t *testing.T) {
-	for _, c := range []struct{ got, want string }{
-		{Bytes(0), "0 MiB"},
-		{Bytes(gib - 1), "1023 MiB"},
-		{Bytes(gib), "1.0 GiB"},
-		{Bytes(3 * gib / 2), "1.5 GiB"},
-		{MiB(3*mib/2, 1), "1.5 MiB"},
-		{MiB(gib-1, 0), "1024 MiB"},
-	} {
-		if c.got != c.want {
-			t.Errorf("got %q, want %q", c.got, c.want)
+	for size, want := range map[int64]string{-1: "0 B", 400 << 10: "400 KiB", 1023 << 20: "1023 MiB", 1 << 30: "1.0 GiB", 3 << 39: "1.5 TiB"} {
+		if got := Bytes(size); got != want {
+			t.Errorf("%d bytes are %q, want %q", size, got, want)
 		}
 	}
 }

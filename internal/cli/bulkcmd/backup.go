@@ -204,7 +204,7 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 
 func formatBackupProgress(p job.Progress) string {
 	s := fmt.Sprintf("saved %s, %s, %d of %s",
-		output.Plural(p.Counts[backupjob.Objects], "object"), humanize.MiB(p.Counts[backupjob.Bytes], 1), p.Done, output.Plural(p.Total, "partition"))
+		output.Plural(p.Counts[backupjob.Objects], "object"), humanize.Bytes(p.Counts[backupjob.Bytes]), p.Done, output.Plural(p.Total, "partition"))
 	if reused := p.Counts[backupjob.Reused]; reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", reused)
 	}

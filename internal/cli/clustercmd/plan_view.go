@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/cluster/plan"
 )
@@ -100,7 +101,7 @@ func formatTransfer(f plan.Plan) string {
 	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)",
 		f.Transfers, all, 100*float64(f.Transfers)/float64(all), f.MinTransfers)
 	if hasVisibleSizes(f) {
-		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
+		text += ", " + humanize.Bytes(f.Bytes)
 	}
 	if f.Seconds > 0 {
 		text += ", about " + formatSeconds(max(1, f.Seconds))

@@ -175,7 +175,7 @@ func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p out
 			row, n.Memory, n.DiskFree = nil, nil, nil
 		}
 		shown = append(shown, row)
-		add(n.Name, state, func(column string) *float64 { return history.columnValue(row, column) }, formatMiB(n.Memory), formatMiB(n.DiskFree))
+		add(n.Name, state, func(column string) *float64 { return history.columnValue(row, column) }, sizeOrDash(n.Memory), sizeOrDash(n.DiskFree))
 	}
 	add("all", output.Cell{}, func(column string) *float64 {
 		if column == "p50" || column == "p99" { // percentiles cannot be added up
@@ -187,9 +187,9 @@ func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p out
 	return b.String()
 }
 
-func formatMiB(bytes *float64) string {
+func sizeOrDash(bytes *float64) string {
 	if bytes == nil {
 		return "-"
 	}
-	return humanize.MiB(int64(*bytes), 0)
+	return humanize.Bytes(int64(*bytes))
 }

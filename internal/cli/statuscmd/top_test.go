@@ -28,11 +28,11 @@ func TestTop(t *testing.T) {
 	clitest.Run(t, "", "top", "--once").Expect(t, "top", exit.OK, `degraded: n2 is \x1b[31maway; start it
 repairing: n2 lacks 7 writes; wait
 
-NODE  STATE      READS/S  WRITES/S  FAILED/S  P50 MS  P99 MS  NO QUORUM/S  HINTS  MEMORY  DISK FREE
-n1    up         1234     2.2       0         -       12      0            7      50 MiB  -
-n2    down       -        -         -         -       -       -            -      -       -
-n3    read-only  -        -         -         -       -       -            -      1 MiB   1 MiB
-all              1234     2.2       0         0.04    12      0            7              `+"\n")
+NODE  STATE      READS/S  WRITES/S  FAILED/S  P50 MS  P99 MS  NO QUORUM/S  HINTS  MEMORY   DISK FREE
+n1    up         1234     2.2       0         -       12      0            7      50 MiB   -
+n2    down       -        -         -         -       -       -            -      -        -
+n3    read-only  -        -         -         -       -       -            -      1.0 MiB  1.0 MiB
+all              1234     2.2       0         0.04    12      0            7               `+"\n")
 	t.Setenv(config.EndpointVariable, clitest.RefusingAddress(t))
 	clitest.Run(t, "", "top", "--once").Expect(t, "no node", exit.Failed, "", "no node responded")
 }

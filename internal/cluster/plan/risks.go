@@ -83,18 +83,10 @@ func describeFullDisks(members []Member) (list []string) {
 	for _, m := range members {
 		if m.available >= 0 && m.required > m.available {
 			list = append(list, fmt.Sprintf("%s would receive %s but has only %s available (it needs %s, including space for compaction)",
-				m.Name, formatMiB(m.BytesIn), formatMiB(m.available), formatMiB(m.required)))
+				m.Name, humanize.Bytes(m.BytesIn), humanize.Bytes(m.available), humanize.Bytes(m.required)))
 		}
 	}
 	return list
-}
-
-// formatMiB formats a size in MiB, with one decimal place below 10 MiB.
-func formatMiB(bytes int64) string {
-	if bytes < 10<<20 {
-		return humanize.MiB(bytes, 1)
-	}
-	return humanize.MiB(bytes, 0)
 }
 
 // describeSingleReplicas returns a warning if some partitions have only one owner left, because

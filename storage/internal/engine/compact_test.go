@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"syscall"
 	"testing"
+
+	"cartwheel/internal/base/humanize"
 )
 
 // newUnopened returns an engine without a database.
@@ -28,7 +30,7 @@ func TestCompactionWritesDuringAMeasurement(t *testing.T) {
 		grew(30 * mib)
 	}
 	if d, err := e.MeasureDisk(); err != nil || d.FreeAfterCompactions() != size {
-		t.Errorf("%s of %s will be free (error: %v)", Megabytes(d.FreeAfterCompactions()), Megabytes(size), err)
+		t.Errorf("%s of %s will be free (error: %v)", humanize.Bytes(d.FreeAfterCompactions()), humanize.Bytes(size), err)
 	}
 }
 
@@ -45,7 +47,7 @@ func TestCompactionReservesNoMoreThanItsInput(t *testing.T) {
 	grew(30 * mib)
 	grew(-40 * mib)
 	if d, err := e.MeasureDisk(); err != nil || d.SpareBytes() < 0 {
-		t.Errorf("%s are reserved, but only %s are free (error: %v)", Megabytes(d.reserved), Megabytes(d.Free), err)
+		t.Errorf("%s are reserved, but only %s are free (error: %v)", humanize.Bytes(d.reserved), humanize.Bytes(d.Free), err)
 	}
 	done()
 	if d, err := e.MeasureDisk(); err != nil || d.reserved != 0 || d.compacted != 0 {
@@ -98,7 +100,7 @@ func TestCompactionThatFreesSpaceDoesNotMakeTheDiskLookFuller(t *testing.T) {
 		d, err := e.MeasureDisk()
 		got := d.FreeAfterCompactions()
 		if err != nil || got < max(before, free) || got > before+(tables-1)*table {
-			t.Errorf("%s are free, and %s will be free (error: %v)", Megabytes(free), Megabytes(got), err)
+			t.Errorf("%s are free, and %s will be free (error: %v)", humanize.Bytes(free), humanize.Bytes(got), err)
 		}
 	}
 

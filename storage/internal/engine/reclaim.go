@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/lsm"
 )
 
@@ -171,7 +172,7 @@ func (e *Engine) ReclaimSpace() {
 	}
 	if e.BetweenBatches(begin) && e.compactToLastLevel() && e.rewriteRetainedVersions() && e.BetweenBatches(end) {
 		e.Reclaims.Add(1)
-		e.Log.Info("reclaimed the disk space of deleted and overwritten records", "records", Megabytes(stale))
+		e.Log.Info("reclaimed the disk space of deleted and overwritten records", "records", humanize.Bytes(stale))
 	}
 }
 

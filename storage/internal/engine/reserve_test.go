@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/lsm"
 )
 
@@ -18,8 +19,8 @@ func TestEachClassHasItsOwnPartOfTheReserve(t *testing.T) {
 				MinFreeFor(ClassDelete, data, memTable), MinFreeFor(ClassDrop, data, memTable), CompactionHeadroom(data, memTable),
 			} {
 				if above-limit < TableSpace(memTable)/2 {
-					t.Fatalf("%s of data, memtables of %s: the limit %s follows %s", Megabytes(data), Megabytes(memTable),
-						Megabytes(limit), Megabytes(above))
+					t.Fatalf("%s of data, memtables of %s: the limit %s follows %s", humanize.Bytes(data), humanize.Bytes(memTable),
+						humanize.Bytes(limit), humanize.Bytes(above))
 				}
 				above = limit
 			}
@@ -33,7 +34,7 @@ func TestDeletesLeaveRoomToCompactAFullLevel0(t *testing.T) {
 	for data := input; data < 1<<44; data *= 2 {
 		d := DiskState{Free: MinFreeFor(ClassDrop, data, o.MemTableSize), Data: data, MemTable: o.MemTableSize}
 		if d.SpareBytes() < input {
-			t.Errorf("%s of data: a compaction of %s has only %s", Megabytes(data), Megabytes(input), Megabytes(d.SpareBytes()))
+			t.Errorf("%s of data: a compaction of %s has only %s", humanize.Bytes(data), humanize.Bytes(input), humanize.Bytes(d.SpareBytes()))
 		}
 	}
 }
@@ -47,12 +48,12 @@ func TestReserveGrowsWithTheDatabase(t *testing.T) {
 	}
 	for _, c := range cases {
 		if got := ReserveFor(c.tables, lsm.DefaultMemTableBytes); got < c.least || got > c.most {
-			t.Errorf("the reserve for %s is %s, want %s to %s", Megabytes(c.tables), Megabytes(got), Megabytes(c.least),
-				Megabytes(c.most))
+			t.Errorf("the reserve for %s is %s, want %s to %s", humanize.Bytes(c.tables), humanize.Bytes(got), humanize.Bytes(c.least),
+				humanize.Bytes(c.most))
 		}
 	}
 	if got := (DiskState{MemTable: lsm.DefaultMemTableBytes, minFree: 1 << 40}).Reserve(); got != 1<<40 {
-		t.Errorf("a raised reserve is %s", Megabytes(got))
+		t.Errorf("a raised reserve is %s", humanize.Bytes(got))
 	}
 }
 
@@ -64,7 +65,7 @@ func TestMemTablesDifferByOwner(t *testing.T) {
 		owner := fmt.Sprint("node ", i)
 		n := lsm.JitteredMemTableSize(lsm.DefaultMemTableBytes, owner)
 		if n < lsm.DefaultMemTableBytes || n >= lsm.MaxJitteredMemTableSize(lsm.DefaultMemTableBytes) {
-			t.Fatalf("%s has memtables of %s", owner, Megabytes(n))
+			t.Fatalf("%s has memtables of %s", owner, humanize.Bytes(n))
 		}
 		seen[n/mib] = true
 	}

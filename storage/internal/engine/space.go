@@ -138,7 +138,7 @@ func (e *Engine) awaitSpaceToCommit() error {
 			return err
 		}
 		if waited >= e.CommitTimeout/2 {
-			return fmt.Errorf("the disk of %s filled up during a write, and has only %s free", e.Dir, Megabytes(d.Free))
+			return fmt.Errorf("the disk of %s filled up during a write, and has only %s free", e.Dir, humanize.Bytes(d.Free))
 		}
 		time.Sleep(spaceRetryInterval)
 	}
@@ -184,7 +184,7 @@ func (e *Engine) checkSpaceToStart(flush int64) error {
 	d, err := e.ensureFree(need)
 	if err == nil && d.Free < need {
 		err = NoSpaceError(fmt.Sprintf("storage: cannot start: the disk of %s has %s free, but opening the database needs %s; "+
-			"remove other files from the disk or enlarge it", e.Dir, Megabytes(d.Free), Megabytes(need)))
+			"remove other files from the disk or enlarge it", e.Dir, humanize.Bytes(d.Free), humanize.Bytes(need)))
 	}
 	if err == nil && d.lacksInodesToStart() {
 		err = NoSpaceError(fmt.Sprintf("storage: cannot start: the disk of %s is full (%d inodes free, %d needed for writes); "+
@@ -206,7 +206,7 @@ func (e *Engine) checkSpaceToClose() error {
 	d, err := e.ensureFree(need)
 	if err == nil && d.Free < need && !Patched() {
 		err = fmt.Errorf("storage: the disk of %s has %s free, too little to flush the memtable at shutdown; "+
-			"the next start replays the log", e.Dir, Megabytes(d.Free))
+			"the next start replays the log", e.Dir, humanize.Bytes(d.Free))
 	}
 	return err
 }
@@ -219,6 +219,3 @@ func TableFilesSize(dir string) (n int64, err error) {
 	}
 	return n, err
 }
-
-// Megabytes formats n bytes as MiB, for messages.
-func Megabytes(n int64) string { return humanize.MiB(n, 1) }

@@ -134,7 +134,7 @@ func startClusterWithCgroup(t *testing.T, group string) (nodes []*e2e.Node, tlsC
 	for _, n := range nodes[1:] {
 		n.Start(t, "--join", nodes[0].Peer, "--memory", "4GiB")
 	}
-	e2e.Eventually(t, e2e.ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.CheckContains(`memory="460 MiB"`) })
+	e2e.Eventually(t, e2e.ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.CheckContains(`memory="461 MiB"`) })
 	return nodes, &tls.Config{RootCAs: bundle.Pool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 

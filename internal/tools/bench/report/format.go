@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
 )
 
 // dash is printed in place of a missing value.
@@ -83,24 +85,12 @@ func formatCompact(v float64) string {
 	return formatWithUnit(v, []unit{{1, ""}, {1e3, "k"}, {1e6, "M"}, {1e9, "G"}}, trimmedDigits)
 }
 
-func formatBytes(v int64) string {
-	return formatWithUnit(float64(v), []unit{{1, " B"}, {1 << 10, " KiB"}, {1 << 20, " MiB"}, {1 << 30, " GiB"}, {1 << 40, " TiB"}}, trimmedDigits)
-}
+func formatBytes(v int64) string { return humanize.IBytes(uint64(v)) }
 
 func formatSeconds(v float64) string { return formatWithUnit(v, []unit{{1, " s"}}, trimmedDigits) }
 
 // formatCount formats an integer with commas as thousands separators.
-func formatCount[T int | int64](v T) string {
-	s := strconv.FormatInt(int64(v), 10)
-	sign := ""
-	if v < 0 {
-		sign, s = "-", s[1:]
-	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return sign + s
-}
+func formatCount[T int | int64](v T) string { return humanize.Comma(int64(v)) }
 
 // formatRate formats a rate without its unit. Rates of 100 or more are rounded to integers.
 func formatRate(v float64) string {

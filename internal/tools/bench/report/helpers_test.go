@@ -17,7 +17,7 @@ func TestFormats(t *testing.T) {
 		{formatMicros(0), "0 µs"}, {formatMicros(0.456), "0.456 µs"}, {formatMicros(12.34), "12.3 µs"}, {formatMicros(999.4), "999 µs"}, {formatMicros(999.6), "1.00 ms"},
 		{formatMicros(13_000), "13.0 ms"}, {formatMicros(1e6), "1.00 s"}, {formatMicros(90e6), "90.0 s"}, {formatMicros(math.NaN()), dash}, {formatMicros(-1), dash},
 		{tickMicros(1000), "1 ms"}, {tickMicros(2500), "2.5 ms"}, {formatCompact(27_031), "27k"}, {formatCompact(999.96), "1k"}, {formatCompact(1.5e6), "1.5M"},
-		{formatBytes(1024), "1 KiB"}, {formatBytes(34359738368), "32 GiB"}, {formatCount(1234567), "1,234,567"}, {formatCount(-1234), "-1,234"}, {formatCount(999), "999"},
+		{formatBytes(1024), "1.0 KiB"}, {formatBytes(34359738368), "32 GiB"}, {formatCount(1234567), "1,234,567"}, {formatCount(-1234), "-1,234"}, {formatCount(999), "999"},
 		{formatPercent(1), "100%"}, {formatPercent(0.99999), ">99.99%"}, {formatPercent(0.9755), "97.55%"}, {formatPercent(0.5), "50%"}, {formatPercent(-1), dash}, {formatPercent(1.1), dash},
 		{formatRatio(7, 17), "41%"}, {formatRatio(17, 17), "100%"}, {formatRatio(0, 17), "0%"}, {formatRatio(998, 999), ">99%"}, {formatRatio(1, 999), "<1%"}, {formatRatio(994, 999), "99%"},
 		{formatRatio(1953, 2000), "97.65%"}, {formatRatio(99_999, 100_000), ">99.99%"}, {formatRatio(0, 0), dash}, {formatRatio(3, 2), dash}, {formatShare(math.NaN(), 5), dash},

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"cartwheel/internal/tools/bench/result"
 )
 
@@ -75,12 +77,7 @@ func describeMachine(m result.Machine) string {
 }
 
 // pluralize returns a count with its noun, such as "1 node" or "1,024 bytes".
-func pluralize[T int | int64](n T, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return formatCount(n) + " " + noun + "s"
-}
+func pluralize[T int | int64](n T, noun string) string { return english.Plural(int(n), noun, "") }
 
 // describeDurability explains a value of result.Cluster.Durability.
 func describeDurability(s string) string {
