@@ -159,15 +159,15 @@ func (o *importOptions) run(cmd *cobra.Command, endpoints []string) error {
 // named, it first sets o.buckets to all of Riak's buckets of the type. It stops if a cluster is down,
 // and returns the number of buckets that could not be verified to match Riak.
 func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err error) {
-	stderr, clearLine := cmd.ErrOrStderr(), "\r\x1b[K" // erases the progress bar from the line
+	stderr := cmd.ErrOrStderr()
 	if !output.IsTerminal(stderr) {
-		stderr, clearLine = &syncio.Writer{W: stderr}, ""
+		stderr = &syncio.Writer{W: stderr}
 	}
 	o.OnKeyError = func(key client.Key, cause error) {
-		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", clearLine, output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
+		output.WarnAboveProgress(stderr, "%s: %s", output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
 	}
 	o.OnDelete = func(key client.Key) {
-		_, _ = fmt.Fprintf(stderr, "%s%s: deleted, because the key has no value in Riak\n", clearLine, output.Printable(key.String()))
+		output.WarnAboveProgress(stderr, "%s: deleted, because the key has no value in Riak", output.Printable(key.String()))
 	}
 	if len(o.buckets) == 0 {
 		stop := showJob(stderr, o.Progress, func(job.Progress) string { return "listing Riak's buckets" })

@@ -3,9 +3,10 @@ package output
 import (
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/fatih/color"
+
+	"cartwheel/internal/base/texttable"
 )
 
 // Palette holds the colours for table headers and for good, warning and bad states. If colours are
@@ -42,31 +43,21 @@ func Cells(texts ...string) []Cell {
 	return row
 }
 
-// AppendTable writes rows to b in aligned columns, and escapes each cell with Printable. It
-// measures the widths before it adds colours, because colour codes take no space.
+// AppendTable writes rows to b in aligned columns, and escapes each cell with Printable.
 func AppendTable(b *strings.Builder, rows [][]Cell) {
-	var widths []int
-	for _, row := range rows {
-		for i, c := range row {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(Printable(c.Text)))
-		}
-	}
-	for _, row := range rows {
-		for i, c := range row {
+	texts := make([][]string, len(rows))
+	for i, row := range rows {
+		for _, c := range row {
 			text := Printable(c.Text)
-			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text)+2)
-			if i == len(row)-1 {
-				pad = ""
-			}
 			if c.Colour != nil {
 				text = c.Colour.Sprint(text)
 			}
-			b.WriteString(text + pad)
+			texts[i] = append(texts[i], text)
 		}
-		b.WriteByte('\n')
+	}
+
+	for _, line := range texttable.Lines(texts) {
+		b.WriteString(line + "\n")
 	}
 }
 

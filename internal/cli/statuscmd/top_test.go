@@ -32,7 +32,8 @@ NODE  STATE      READS/S  WRITES/S  FAILED/S  P50 MS  P99 MS  NO QUORUM/S  HINTS
 n1    up         1234     2.2       0         -       12      0            7      50 MiB   -
 n2    down       -        -         -         -       -       -            -      -        -
 n3    read-only  -        -         -         -       -       -            -      1.0 MiB  1.0 MiB
-all              1234     2.2       0         0.04    12      0            7               `+"\n")
+all              1234     2.2       0         0.04    12      0            7
+`)
 	t.Setenv(config.EndpointVariable, clitest.RefusingAddress(t))
 	clitest.Run(t, "", "top", "--once").Expect(t, "no node", exit.Failed, "", "no node responded")
 }

@@ -3,31 +3,28 @@ package report
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
-)
 
-const columnGap = "  "
+	"cartwheel/internal/base/texttable"
+)
 
 // shortNames abbreviates the names of configurations with zones.
 var shortNames = strings.NewReplacer("_quorum", "", " per zone", "/zone")
 
-func (t table) columnWidths() []int {
-	widths := make([]int, len(t.Header))
-	for _, row := range append([][]string{t.Header}, t.Rows...) {
-		for i, text := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
+// lines returns the header and the rows in aligned columns.
+func (t table) lines() []string {
+	var numeric []int
+	for i := range t.Header {
+		if t.IsNumeric(i) {
+			numeric = append(numeric, i)
 		}
 	}
-	return widths
+	return texttable.Lines(append([][]string{t.Header}, t.Rows...), numeric...)
 }
 
-// fits reports whether the table's lines have at most width characters. A width of 0 is no limit.
+// fits reports whether the table fits a terminal of the given width. A width of 0 is no limit.
 func (t table) fits(width int) bool {
-	total := len(columnGap) * (len(t.Header) - 1)
-	for _, w := range t.columnWidths() {
-		total += w
-	}
-	return width == 0 || total <= width
+	isTooWide := func(line string) bool { return texttable.Width(line) > width }
+	return width == 0 || !slices.ContainsFunc(t.lines(), isTooWide)
 }
 
 // excerpt returns a table with only the given columns, and with abbreviated names.

@@ -6,6 +6,7 @@ import (
 	"image/png"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -194,7 +195,7 @@ func TestTable(t *testing.T) {
 		if err := errors.Join(Table(&plain, run, false), Table(&colored, run, true)); err != nil {
 			t.Fatal(err)
 		}
-		if stripped := strings.NewReplacer(bold, "", red, "", reset, "").Replace(colored.String()); plain.String() != string(want) || stripped != string(want) {
+		if stripped := regexp.MustCompile(`\x1b\[\d+m`).ReplaceAllString(colored.String(), ""); plain.String() != string(want) || stripped != string(want) {
 			t.Errorf("%s: got\n%swant\n%s", name, &plain, want)
 		}
 	}

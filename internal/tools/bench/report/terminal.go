@@ -7,16 +7,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/fatih/color"
+
+	"cartwheel/internal/base/texttable"
 	"cartwheel/internal/tools/bench/result"
-)
-
-// These are ANSI escape sequences.
-const (
-	bold  = "\x1b[1m"
-	red   = "\x1b[31m"
-	reset = "\x1b[0m"
 )
 
 // Sentences are wrapped at the terminal's width up to maxTextWidth, and in a file at fileTextWidth.
@@ -26,19 +21,19 @@ const (
 )
 
 // Table writes the report as text: a table with one line for each configuration, a table of
-// the faults if there were any, and the conclusion. If color is set, headings are bold and
+// the faults if there were any, and the conclusion. If colored is set, headings are bold and
 // configurations with errors are red. Names in the run are escaped, so they cannot change the
 // terminal's state. Table returns any error from w.
-func Table(w io.Writer, run *result.Run, color bool) error {
-	return TableForWidth(w, run, color, 0)
+func Table(w io.Writer, run *result.Run, colored bool) error {
+	return TableForWidth(w, run, colored, 0)
 }
 
 // TableForWidth is like [Table] for a terminal with the given number of columns, and splits the tables
 // that are wider. A width of 0 stands for a file or a pipe, where each table stays whole.
-func TableForWidth(w io.Writer, run *result.Run, color bool, width int) error {
-	t := terminal{color: color, width: width}
+func TableForWidth(w io.Writer, run *result.Run, colored bool, width int) error {
+	t := terminal{color: colored, width: width}
 	if len(run.Cells) == 0 {
-		t.writeLine("No configuration was measured.", "")
+		t.writeLine("No configuration was measured.")
 	} else {
 		t.writeReport(run)
 	}
@@ -61,8 +56,8 @@ func (t *terminal) writeReport(run *result.Run) {
 	t.writeParagraph(describeSetup(run), "", "")
 	tables := summaryTables(run)
 	for _, tbl := range tables {
-		if t.writeLine("", ""); len(tables) > 1 || run.Load.Writes != "" {
-			t.writeHeading(tbl.Caption+":", "")
+		if t.writeLine(""); len(tables) > 1 || run.Load.Writes != "" {
+			t.writeHeading(tbl.Caption + ":")
 		}
 		t.writeTable(tbl)
 		if slices.Contains(tbl.Header, toleratesColumn) {
@@ -73,7 +68,7 @@ func (t *terminal) writeReport(run *result.Run) {
 		t.writeParagraph(note, "", "")
 	}
 	if rounds := roundsTable(run); len(rounds.Rows) > 0 {
-		t.writeLine("", "")
+		t.writeLine("")
 		t.writeTable(rounds)
 		t.writeParagraph(roundsNote(run), "", "")
 	}
@@ -84,14 +79,14 @@ func (t *terminal) writeReport(run *result.Run) {
 // writeFaults writes the table of faults. If the terminal is too narrow, each fault gets its own table.
 func (t *terminal) writeFaults(faults table) {
 	if len(faults.Rows) > 0 && faults.fits(t.width) {
-		t.writeLine("", "")
+		t.writeLine("")
 		t.writeTable(faults)
 		return
 	}
 
 	for _, group := range faults.groupByFirstColumn() {
-		t.writeLine("", "")
-		t.writeHeading("During "+group.Caption+":", "")
+		t.writeLine("")
+		t.writeHeading("During " + group.Caption + ":")
 		t.writeTable(group)
 	}
 }
@@ -128,7 +123,7 @@ func (t *terminal) writeConclusion(run *result.Run) {
 
 func (t *terminal) writeWarnings(warnings []string) {
 	for _, text := range warnings {
-		t.writeLine("", "")
+		t.writeLine("")
 		t.writeParagraph(text, "Warning: ", "  ")
 	}
 }
@@ -139,8 +134,8 @@ func (t *terminal) writeFindings(heading string, findings []result.Finding) {
 		return
 	}
 
-	t.writeLine("", "")
-	t.writeHeading(heading, bold)
+	t.writeLine("")
+	t.writeHeading(heading, color.Bold)
 	for _, f := range findings {
 		t.writeParagraph(f.Text, "- ", "  ")
 		for _, item := range f.Items {
@@ -151,23 +146,24 @@ func (t *terminal) writeFindings(heading string, findings []result.Finding) {
 
 // writeRecommendation writes the recommendation. The command is never wrapped, so that it can be copied.
 func (t *terminal) writeRecommendation(r *result.Recommendation) {
-	t.writeLine("", "")
-	t.writeLine("Conclusion", bold)
-	t.writeHeading(r.Summary, bold)
+	t.writeLine("")
+	t.writeLine("Conclusion", color.Bold)
+	t.writeHeading(r.Summary, color.Bold)
 	t.writeParagraph(r.Reason, "  ", "  ")
 
 	if r.Command != "" {
-		t.writeLine("", "")
-		t.writeHeading(commandIntroduction, "")
-		t.writeLine("  "+r.Command, "")
+		t.writeLine("")
+		t.writeHeading(commandIntroduction)
+		t.writeLine("  " + r.Command)
 	}
 }
 
-// writeLine writes one line. If colour is enabled, it applies the ANSI sequence attribute, which
-// may be empty.
-func (t *terminal) writeLine(text, attribute string) {
-	if t.color && attribute != "" {
-		text = attribute + text + reset
+// writeLine writes one line. It applies the attributes only if colour is enabled.
+func (t *terminal) writeLine(text string, attributes ...color.Attribute) {
+	if t.color && len(attributes) > 0 {
+		style := color.New(attributes...)
+		style.EnableColor() // The library would only check whether standard output is a terminal.
+		text = style.Sprint(text)
 	}
 	t.WriteString(text + "\n")
 }
@@ -176,7 +172,7 @@ func (t *terminal) writeLine(text, attribute string) {
 func (t *terminal) writeTable(tbl table) {
 	for i, part := range tbl.splitToFit(t.width) {
 		if i > 0 {
-			t.writeLine("", "")
+			t.writeLine("")
 		}
 		t.writeAligned(part)
 	}
@@ -184,24 +180,16 @@ func (t *terminal) writeTable(tbl table) {
 
 // writeAligned writes a table with aligned columns. Rows with errors are red.
 func (t *terminal) writeAligned(tbl table) {
-	widths := tbl.columnWidths()
-	aligned := func(row []string) string {
-		fields := make([]string, len(row))
-		for i, text := range row {
-			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
-			if fields[i] = text + pad; tbl.IsNumeric(i) {
-				fields[i] = pad + text
-			}
+	lines := tbl.lines()
+	t.writeLine(lines[0], color.Bold)
+
+	errorColumn := slices.Index(tbl.Header, "errors")
+	for i, line := range lines[1:] {
+		if errorColumn >= 0 && tbl.Rows[i][errorColumn] != "0" {
+			t.writeLine(line, color.FgRed)
+		} else {
+			t.writeLine(line)
 		}
-		return strings.TrimRight(strings.Join(fields, columnGap), " ")
-	}
-	t.writeLine(aligned(tbl.Header), bold)
-	for _, row := range tbl.Rows {
-		attribute := ""
-		if i := slices.Index(tbl.Header, "errors"); i >= 0 && row[i] != "0" {
-			attribute = red
-		}
-		t.writeLine(aligned(row), attribute)
 	}
 }
 
@@ -210,17 +198,17 @@ func (t *terminal) writeAligned(tbl table) {
 var continuation = regexp.MustCompile(`^(?:(?:R|W|PR|PW|DW)=|(?:strict|default|clients|operations/s|per|zone|µs|ms|s)\b)`)
 
 // writeHeading writes text that is wrapped only on a terminal, so that scripts find it in one line.
-func (t *terminal) writeHeading(text, attribute string) {
+func (t *terminal) writeHeading(text string, attributes ...color.Attribute) {
 	if t.width > 0 {
 		text = wrapWords(text, "", "", t.width)
 	}
-	t.writeLine(text, attribute)
+	t.writeLine(text, attributes...)
 }
 
 // writeParagraph writes wrapped text, with first and indent as in wrapWords.
 func (t *terminal) writeParagraph(text, first, indent string) {
 	width := min(cmp.Or(t.width, fileTextWidth), maxTextWidth)
-	t.writeLine(wrapWords(text, first, indent, width), "")
+	t.writeLine(wrapWords(text, first, indent, width))
 }
 
 // wrapWords breaks text into lines. The first line starts with first, and the others with indent.
@@ -239,7 +227,7 @@ func wrapWords(text, first, indent string, width int) string {
 		switch {
 		case i == 0:
 			line += word
-		case utf8.RuneCountInString(line+" "+word) > width:
+		case texttable.Width(line+" "+word) > width:
 			lines = append(lines, line)
 			line = indent + word
 		default:
