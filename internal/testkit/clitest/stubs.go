@@ -198,6 +198,8 @@ func StartBenchNode(t *testing.T, status int) *atomic.Int64 {
 		switch {
 		case r.URL.Path == "/cluster":
 			_, _ = io.WriteString(w, `{"cluster":"c","node":"n1","ready":true,"n":3,"partitions":64,"version":"v1","durability":"os","cores":2,"members":[{"name":"n1","alive":true}]}`)
+		case r.URL.Path == "/cluster/routes":
+			_, _ = io.WriteString(w, `{"ring_version":1,"members":[{"name":"n1","id":"a1","http":"`+r.Host+`"}],"owners":[[0]]}`)
 		case strings.HasSuffix(r.URL.Path, "/props") && r.Method == http.MethodGet:
 			_, _ = io.WriteString(w, `{"props":{"allow_mult":false,"n_val":1}}`)
 		case strings.HasSuffix(r.URL.Path, "/props"):
