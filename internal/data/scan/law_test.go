@@ -368,6 +368,7 @@ func TestCanReplaceRead(t *testing.T) {
 		"differing owners":        {Row{}, 0, false},
 		"a majority of the zone":  {Row{agreeing: 2, isLocal: true}, quorum.LevelLocalQuorum, true},
 		"a majority of all zones": {Row{agreeing: 2}, quorum.LevelLocalQuorum, false},
+		"all owners of the zone":  {Row{agreeing: 2, isLocal: true}, quorum.LevelAll, false},
 		"a gap":                   {Row{isInGap: true}, quorum.LevelAll, true},
 		"expired before":          {Row{agreeing: 3, Object: expiring(1000)}, 1, true},
 		"expired since":           {Row{agreeing: 3, Object: expiring(2000)}, 1, false},
