@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// conn wraps a socket that a Listener has accepted. It adds lazy deadlines, accounting of header
-// memory, handling of half-closed connections, and a response to header timeouts. Like any
-// net.Conn, it is safe for concurrent use.
+// conn wraps a socket that a Listener has accepted. It adds accounting of header memory, handling of
+// half-closed connections, and a response to header timeouts. Like any net.Conn, it is safe for
+// concurrent use.
 type conn struct {
 	net.Conn // the socket
 
-	mu                          sync.Mutex // guards the fields up to closeKind
-	readDeadline, writeDeadline lazyDeadline
-	changed                     sync.Cond // signalled when readDeadline or closed changes
-	closed                      bool
-	requestStarted              bool      // request bytes have arrived since the last write
-	timedOut                    bool      // the last read timed out
-	readAt                      time.Time // when a read last returned a part of a request
-	isEncrypted                 bool
-	patience                    time.Duration
-	closeKind                   closeKind
+	mu             sync.Mutex // guards the fields up to closeKind
+	readDeadline   time.Time  // the socket's, for holdEOF
+	changed        sync.Cond  // signalled when readDeadline or closed changes
+	closed         bool
+	requestStarted bool      // request bytes have arrived since the last write
+	timedOut       bool      // the last read timed out
+	readAt         time.Time // when a read last returned a part of a request
+	isEncrypted    bool
+	patience       time.Duration
+	closeKind      closeKind
 
 	header          headerCharge // memory charged for the request header that net/http is reading
 	unread          []byte       // bytes that the fast path has left for net/http; owned by the reader
@@ -45,12 +45,7 @@ type conn struct {
 }
 
 func newConn(nc net.Conn, onClose func()) *conn {
-	c := &conn{
-		Conn:          nc,
-		readDeadline:  lazyDeadline{setSocket: nc.SetReadDeadline},
-		writeDeadline: lazyDeadline{setSocket: nc.SetWriteDeadline},
-		onClose:       onClose,
-	}
+	c := &conn{Conn: nc, onClose: onClose}
 	c.changed.L = &c.mu
 	return c
 }
@@ -80,25 +75,16 @@ func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err err
 	return n, err
 }
 
-// readSocket reads from the socket, and retries a read that an outdated deadline has interrupted.
-// It calls onUnexpectedTLS if the connection's first byte starts a TLS handshake. It also records
-// whether a request has started and whether the read has timed out, from which Close decides
-// whether to send a 408.
+// readSocket reads from the socket. It calls onUnexpectedTLS if the connection's first byte starts a
+// TLS handshake. It also records whether a request has started and whether the read has timed out,
+// from which Close decides whether to send a 408.
 func (c *conn) readSocket(p []byte) (n int, err error) {
-	if err := c.startIO(&c.readDeadline); err != nil {
-		return 0, err
-	}
-	for {
-		if n, err = c.Conn.Read(p); err == nil || n > 0 || !c.shouldRetry(&c.readDeadline, err) {
-			break
-		}
-	}
+	n, err = c.Conn.Read(p)
 	if n > 0 && c.onUnexpectedTLS != nil && !c.gotFirstByte.Swap(true) && p[0] == tlsHandshakeByte {
 		c.onUnexpectedTLS()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.readDeadline.inFlight--
 	c.requestStarted = c.requestStarted || n > 0
 	c.timedOut = errors.Is(err, os.ErrDeadlineExceeded)
 	return n, err
@@ -107,40 +93,14 @@ func (c *conn) readSocket(p []byte) (n int, err error) {
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (n int, err error) {
 	c.recordCloseBeforeResponse()
-	if err := c.startIO(&c.writeDeadline); err != nil {
-		return 0, err
-	}
-	for {
-		var more int
-		more, err = c.Conn.Write(p[n:])
-		if n += more; err == nil || !c.shouldRetry(&c.writeDeadline, err) {
-			break
-		}
-	}
+	n, err = c.Conn.Write(p)
 	if err != nil {
 		c.writeFailed.Store(true)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writeDeadline.inFlight--
 	c.requestStarted = false
 	return n, err
-}
-
-// startIO locks c, applies the deadline d to the socket if necessary, and counts a read or write as
-// in flight (see lazyDeadline.startIO).
-func (c *conn) startIO(d *lazyDeadline) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return d.startIO()
-}
-
-// shouldRetry reports whether a read or write failed with err only because the socket had an
-// outdated deadline. If so, it sets the deadline that d wants on the socket.
-func (c *conn) shouldRetry(d *lazyDeadline, err error) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return d.renewIfOutdated(err)
 }
 
 // SetReadDeadline implements net.Conn. On a spare connection, the deadline is never later than
@@ -151,15 +111,9 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	if !c.spareUntil.IsZero() && (t.IsZero() || t.After(c.spareUntil)) {
 		t = c.spareUntil
 	}
+	c.readDeadline = t
 	c.changed.Signal()
-	return c.readDeadline.update(t)
-}
-
-// SetWriteDeadline implements net.Conn.
-func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.writeDeadline.update(t)
+	return c.Conn.SetReadDeadline(t)
 }
 
 // SetDeadline implements net.Conn.

@@ -3,12 +3,9 @@ package httpserver
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -27,120 +24,10 @@ func serve(t *testing.T, h http.Handler, cfg Config) *rawhttp.Listener {
 	return l
 }
 
-// acceptPipe returns one end of a pipe, wrapped by a Listener, and the other end.
-func acceptPipe(t *testing.T) (c, far net.Conn) {
-	t.Helper()
-	l := rawhttp.Listen()
-	near, far := net.Pipe()
-	go l.Inject(near)
-	c, err := NewListener(l, 0).Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close(); far.Close() })
-	return c, far
-}
-
-// A conn times out exactly when an unwrapped connection does, whichever deadlines are set before
-// and during the call. It works again after the next deadline is set.
-func TestDeadlines(t *testing.T) {
-	step := func(rng *rand.Rand) time.Time {
-		switch rng.IntN(5) {
-		case 0:
-			return time.Time{}
-		case 1:
-			return time.Unix(1, 0)
-		}
-		return time.Now().Add(time.Duration(rng.IntN(40)) * time.Second)
-	}
-	// timeouts runs several reads or writes, and returns the time from the start at which each one
-	// timed out.
-	timeouts := func(t *testing.T, c, far net.Conn, seed uint64, set func(time.Time) error, act func([]byte) (int, error)) (at []time.Duration) {
-		rng, start := rand.New(rand.NewPCG(seed, 1)), time.Now()
-		for range 10 {
-			for range rng.IntN(4) {
-				if err := set(step(rng)); err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(time.Duration(rng.IntN(10)) * time.Second)
-			}
-			done := make(chan error, 1)
-			size := 1 + rng.IntN(3)
-			go func() { _, err := act(make([]byte, size)); done <- err }()
-			time.Sleep(time.Duration(rng.IntN(20))*time.Second + time.Millisecond)
-			if err := set(step(rng)); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(time.Minute)
-			if err := set(time.Now().Add(time.Second)); err != nil { // This ends a call that is still blocked.
-				t.Fatal(err)
-			}
-			if err := <-done; !errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Fatalf("got %v", err)
-			}
-			at = append(at, time.Since(start))
-		}
-		return at
-	}
-	for seed := range uint64(60) {
-		synctest.Test(t, func(t *testing.T) {
-			c, far := acceptPipe(t)
-			near, end := net.Pipe()
-			defer near.Close()
-			defer end.Close()
-			set, act, plainSet, plainAct := c.SetReadDeadline, c.Read, near.SetReadDeadline, near.Read
-			switch seed % 3 {
-			case 1:
-				set, act, plainSet, plainAct = c.SetWriteDeadline, c.Write, near.SetWriteDeadline, near.Write
-			case 2:
-				set, plainSet = c.SetDeadline, near.SetDeadline
-			}
-			got := timeouts(t, c, far, seed, set, act)
-			want := timeouts(t, near, end, seed, plainSet, plainAct)
-			for i := range want {
-				if got[i] != want[i] {
-					t.Fatalf("seed %d: timed out at %v, the plain one at %v", seed, got, want)
-				}
-			}
-		})
-	}
-}
-
-// A write that an outdated deadline interrupts continues with the remaining bytes.
-func TestWriteResumesAfterOutdatedDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, far := acceptPipe(t)
-		if err := c.SetWriteDeadline(time.Now().Add(3 * time.Second)); err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			if _, err := io.ReadFull(far, make([]byte, 1)); err != nil {
-				t.Error(err)
-			}
-			for i := range 3 {
-				time.Sleep(2 * time.Second)
-				b := make([]byte, 2)
-				if _, err := io.ReadFull(far, b); err != nil || string(b) != "abcdef"[2*i:2*i+2] {
-					t.Errorf("got %q, %v", b, err)
-				}
-			}
-		}()
-		if _, err := c.Write([]byte("-")); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.SetWriteDeadline(time.Now().Add(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		if n, err := c.Write([]byte("abcdef")); n != 6 || err != nil {
-			t.Errorf("wrote %d, %v", n, err)
-		}
-	})
-}
-
-// countingConn counts the calls that reach the underlying connection.
+// countingConn counts the reads of one byte, with which the server checks for a disconnect.
 type countingConn struct {
 	net.Conn
-	bytes, deadlines *atomic.Int64 // number of one-byte reads, and of deadlines set
+	bytes *atomic.Int64
 }
 
 func (c countingConn) Read(p []byte) (int, error) {
@@ -150,34 +37,23 @@ func (c countingConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-func (c countingConn) SetReadDeadline(t time.Time) error {
-	c.deadlines.Add(1)
-	return c.Conn.SetReadDeadline(t)
-}
-
-func (c countingConn) SetWriteDeadline(t time.Time) error {
-	c.deadlines.Add(1)
-	return c.Conn.SetWriteDeadline(t)
-}
-
-// Fast requests cause no disconnect check on the underlying connection, and set only its first read
-// and write deadlines.
-func TestFastRequestsAvoidWatchAndDeadlines(t *testing.T) {
+// Fast requests cause no disconnect check on the underlying connection.
+func TestFastRequestsAvoidWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var bytes, deadlines atomic.Int64
+		var bytes atomic.Int64
 		took := 10 * time.Millisecond
 		slow := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { time.Sleep(took) })
 		l := serve(t, slow, Config{})
 		near, far := net.Pipe()
 		defer near.Close()
-		l.Inject(countingConn{far, &bytes, &deadlines})
+		l.Inject(countingConn{far, &bytes})
 		in := bufio.NewReader(near)
 		for range 100 {
 			rawhttp.Exchange(t, near, in, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 			rawhttp.Exchange(t, near, in, "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nabc")
 		}
-		if b, d := bytes.Load(), deadlines.Load(); b > 0 || d > 2 {
-			t.Errorf("%d watches and %d deadlines reached the connection", b, d)
+		if b := bytes.Load(); b > 0 {
+			t.Errorf("%d watches reached the connection", b)
 		}
 		took = time.Second
 		rawhttp.Exchange(t, near, in, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")

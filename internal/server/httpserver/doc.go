@@ -6,8 +6,4 @@
 //
 // Each connection starts on the HTTP fast path (fastpath.go and package fastpath). At its first
 // request that the fast path does not support, the connection moves to net/http and stays there.
-//
-// Both servers set several deadlines per request, and nearly all requests finish long before any of
-// them. As an optimization, the connections of a [Listener] therefore apply a deadline to the
-// socket lazily (deadline.go).
 package httpserver

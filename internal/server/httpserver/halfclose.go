@@ -49,12 +49,13 @@ func (c *conn) holdEOFFor(timeout time.Duration) error {
 	})
 	defer timer.Stop()
 	for {
+		hasDeadline := !c.readDeadline.IsZero()
 		switch {
 		case c.closed:
 			return net.ErrClosed
-		case c.readDeadline.hasExpired():
+		case hasDeadline && time.Until(c.readDeadline) <= 0:
 			return os.ErrDeadlineExceeded
-		case expired || !c.readDeadline.want.IsZero():
+		case expired || hasDeadline:
 			return io.EOF
 		}
 		c.changed.Wait()

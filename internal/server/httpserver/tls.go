@@ -24,9 +24,7 @@ var errTLSNotEnabled = errors.New("the client uses TLS, but this node serves pla
 // sniffingConn is a connection of a Listener that supports TLS. Its first byte determines whether
 // it is encrypted.
 //
-// TLS sits between the two layers of conn: the HTTP handling is above TLS, and the lazy deadlines
-// are below it. They must be below, because they retry a write that an outdated deadline has
-// interrupted, and TLS treats any failed write as fatal.
+// TLS sits between the two layers of conn: the HTTP handling is above TLS, and the socket is below it.
 type sniffingConn struct {
 	*conn
 	listener    *Listener
@@ -145,7 +143,7 @@ func (c *sniffingConn) CloseWrite() error {
 	return c.conn.CloseWrite()
 }
 
-// rawConn is the lower layer of a conn, which is the socket with its lazy deadlines.
+// rawConn is the lower layer of a conn, which reads and writes the socket.
 type rawConn struct {
 	*conn
 	peeked         []byte // bytes read to detect the protocol, which Read returns first

@@ -78,8 +78,8 @@ func (p *tlsPort) expectResponse(c net.Conn, request, want string) {
 
 const getRoot = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 
-// A write that times out breaks a TLS connection permanently, so the socket's outdated deadlines
-// must never be visible to TLS.
+// A write that times out breaks a TLS connection permanently, so the deadline of an earlier request
+// must never apply to a later one.
 func TestTLSSurvivesOutdatedDeadlines(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		secure, plain := p.dialTLS(), p.dial(1)

@@ -32,7 +32,7 @@ func PathKey(c *Context) (ring.Key, *Error) {
 		name string
 		to   *string
 	}{{"type", &k.Type}, {"bucket", &k.Bucket}, {"key", &k.Key}} {
-		escaped, ok := c.match.Vars[part.name]
+		escaped, ok := c.vars[part.name]
 		if !ok {
 			continue
 		}

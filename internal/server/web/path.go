@@ -38,6 +38,24 @@ func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	return &c, nil
 }
 
+// namePath holds the segments of a route's path that ends in a key or in an index term. The router checks such a name
+// before it removes the empty segments, so the mux cannot do this matching.
+type namePath []string
+
+func (t namePath) endsInKey() bool { return t[len(t)-1] == "{key}" }
+
+// cutBeforeKey matches all segments of t except the last, and returns the rest of the path. It ignores empty segments
+// before the rest.
+func (t namePath) cutBeforeKey(path string) (rest string, ok bool) {
+	for _, name := range t[:len(t)-1] {
+		var segment string
+		if segment, path, _ = strings.Cut(strings.TrimLeft(path, "/"), "/"); name[0] != '{' && segment != name {
+			return "", false
+		}
+	}
+	return path, true
+}
+
 // checkEmptySegments looks for the empty segments that an unset variable leaves in a name or in the terms of a query.
 // Without those segments, which withCanonicalPath removes, the path would name another key or another route.
 func (c *Context) checkEmptySegments(r *http.Request) *Error {
@@ -49,7 +67,7 @@ func (c *Context) checkEmptySegments(r *http.Request) *Error {
 		return BadRequest(BadPath, "the name of the bucket or bucket type in the path is empty, so nothing was read or changed")
 	}
 
-	for _, t := range c.router.nameTemplates {
+	for _, t := range c.router.namePaths {
 		given, ok := t.cutBeforeKey(raw)
 		switch {
 		case !ok || !hasEmptySegment(raw[len(raw)-len(given)-1:]):
@@ -99,7 +117,7 @@ func emptyKeyError(method, key string) *Error {
 
 // checkRiakKey handles a key with empty segments, which Riak ignores. It warns that "keys/dir/" and "keys//dir" name the key
 // "dir". It refuses a DELETE of "keys/", which must not reach the route that deletes many keys or ask for that route's permission.
-func (c *Context) checkRiakKey(method string, t template, given string) *Error {
+func (c *Context) checkRiakKey(method string, t namePath, given string) *Error {
 	key := strings.Trim(given, "/")
 	lacksKey := key == "" && t[len(t)-2] == "keys"
 	if lacksKey && method == http.MethodDelete {
@@ -117,7 +135,7 @@ func (c *Context) checkRiakKey(method string, t template, given string) *Error {
 // joinKeySegments makes the rest of a path one key, by escaping its slashes in u. It applies to the routes that end in a key.
 func (rt *Router) joinKeySegments(method string, u *url.URL) *Error {
 	raw := cmp.Or(u.RawPath, u.EscapedPath())
-	for _, t := range rt.nameTemplates {
+	for _, t := range rt.namePaths {
 		if !t.endsInKey() {
 			continue
 		}

@@ -16,7 +16,7 @@ func newRefusedWrite(bucket string) (*Context, *strings.Builder) {
 	log := new(strings.Builder)
 	c := &Context{router: NewRouter(Config{Logger: slog.New(slog.NewTextHandler(log, nil))})}
 	c.turn.kind = admission.Write
-	c.match.Vars = map[string]string{"bucket": bucket, "key": "secret"}
+	c.vars = map[string]string{"bucket": bucket, "key": "secret"}
 	return c, log
 }
 

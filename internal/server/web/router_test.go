@@ -115,7 +115,7 @@ func BenchmarkAdmit(b *testing.B) {
 			}
 			rt := NewRouter(Config{Access: gate})
 			c := &Context{router: rt, start: time.Now()}
-			c.match.Vars = map[string]string{"bucket": "b", "key": "k"}
+			c.vars = map[string]string{"bucket": "b", "key": "k"}
 			b.ReportAllocs()
 			for b.Loop() {
 				c.caller = rt.identifyCaller(r)

@@ -113,7 +113,7 @@ func (c *Context) MarkIsolated(warning string) {
 
 // markNotApplied marks a refused write as not applied if the request shows that its key is linearizable.
 func (c *Context) markNotApplied(op *Op, r *http.Request) {
-	if op.Writes && (c.match.Vars["type"] == "consistent" || r.URL.Query().Get("consistency") == "linearizable") {
+	if op.Writes && (c.vars["type"] == "consistent" || r.URL.Query().Get("consistency") == "linearizable") {
 		c.Header()[OutcomeHeader] = []string{OutcomeNotApplied}
 	}
 }
