@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -77,7 +78,7 @@ func TestAnonymousRequestsAreNotTraced(t *testing.T) {
 	g := NewAuthServer(t, auth.Require, 0)
 	for tokenName, spans := range map[string]uint64{"": 0, "unknown": 0, "read": 3} {
 		tracer, err := tracing.New(tracing.Config{URL: "http://collector", Logger: slog.New(slog.DiscardHandler),
-			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }})
+			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -59,6 +59,8 @@ func (c *spanCollector) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 				s.node = attribute.Value.StringValue
 			}
 		}
+		// The hexadecimal ids of OTLP's JSON may have either case.
+		s.TraceID, s.SpanID, s.ParentSpanID = strings.ToLower(s.TraceID), strings.ToLower(s.SpanID), strings.ToLower(s.ParentSpanID)
 		c.spans = append(c.spans, s)
 	}
 }

@@ -67,7 +67,9 @@ func (s *Span) Announce(member string, request []byte) (announcement []byte, don
 	if !s.tracer.inFlight.add(member, 1) {
 		return nil, nil
 	}
-	announcement = binary.BigEndian.AppendUint32(slices.Concat(s.trace[:], s.id[:]), fingerprint(request))
+	traceID := s.recorded.SpanContext().TraceID()
+	spanID := s.recorded.SpanContext().SpanID()
+	announcement = binary.BigEndian.AppendUint32(slices.Concat(traceID[:], spanID[:]), fingerprint(request))
 	return announcement, func() { s.tracer.inFlight.add(member, -1) }
 }
 
@@ -128,7 +130,8 @@ func (t *Tracer) Serve(member string, request []byte) *Span {
 	for i, a := range h.waiting {
 		if a.fingerprint == sum && a.member == member {
 			h.waiting = slices.Delete(h.waiting, i, i+1)
-			return t.startSpan(trace.SpanKindServer, a.trace, a.span)
+			caller := trace.SpanContextConfig{TraceID: a.trace, SpanID: a.span, TraceFlags: trace.FlagsSampled, Remote: true}
+			return t.startSpan(trace.SpanKindServer, trace.NewSpanContext(caller))
 		}
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -18,12 +17,13 @@ type Config struct {
 	URL   string  // the collector's URL; the path defaults to /v1/traces unless ExactURL is set
 	Share float64 // sampling rate for requests without a traceparent header, 0 to 1
 
-	ExactURL bool              // do not add the default path to URL
-	Header   http.Header       // sent with every export request
-	Resource map[string]string // attributes of the process, which override the default ones
-	Timeout  time.Duration     // for one export request; 0 means 5 seconds
-	Gzip     bool              // compress export requests
-	TLS      *tls.Config       // nil trusts the system's CAs
+	ExactURL bool          // do not add the default path to URL
+	Protobuf bool          // encode the spans as protobuf instead of JSON
+	Timeout  time.Duration // for one export request; 0 means 5 seconds
+	TLS      *tls.Config   // nil trusts the system's CAs
+
+	// UsesExporterVariables lets the SDK take headers and compression from the process's OTEL_EXPORTER_OTLP_* variables.
+	UsesExporterVariables bool
 
 	Node, Version string // the name and version of this node
 	Logger        *slog.Logger

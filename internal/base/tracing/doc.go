@@ -1,12 +1,13 @@
-// Package tracing records the spans of requests and exports them to an OpenTelemetry collector,
-// using OTLP/HTTP with JSON.
+// Package tracing records the spans of requests with OpenTelemetry's SDK, and exports them to a collector
+// over OTLP/HTTP.
 //
-//	Tracer.Request, Span.Child ─> Span.End ─> queue ─> one goroutine ─> collector
+//	Tracer.Request, Span.Child ─> Span.End ─> the SDK's queue ─> its exporter ─> collector
 //
 // Requests never wait for the collector. A span is dropped and counted if the queue is full or the
 // collector does not accept it. A trace is propagated to another node by an announcement; see
 // announce.go.
 //
-// The package uses OpenTelemetry's API for ids and the traceparent header. It avoids the SDK, which
-// reads environment variables, has one error handler per process, and links gRPC into its exporter.
+// The SDK itself reads the OTEL_* variables for the resource, the limits of spans, and the headers and
+// compression of exports. The package never sets the global tracer provider, to which Badger would send
+// spans of its own.
 package tracing

@@ -2,13 +2,11 @@ package tracing
 
 import (
 	"context"
-	"encoding/binary"
-	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"sync/atomic"
-	"time"
 
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 )
@@ -16,17 +14,11 @@ import (
 // maxChildren limits the child spans of a span, because one request may delete a million keys.
 const maxChildren = 256
 
-// Span is one step of a traced request. Child and Full are safe for concurrent use, also after End.
+// Span is one step of a traced request. It is safe for concurrent use, and Child and Full also work after End.
 type Span struct {
-	tracer     *Tracer
-	trace      trace.TraceID
-	id, parent trace.SpanID
-	kind       trace.SpanKind
-	name       string
-	start, end time.Time
-	attributes []attribute
-	failed     bool
-	children   atomic.Int64
+	tracer   *Tracer
+	recorded trace.Span
+	children atomic.Int64
 }
 
 type spanKey struct{}
@@ -47,39 +39,30 @@ func (t *Tracer) Request(h http.Header) *Span {
 	if t == nil {
 		return nil
 	}
-	if len(h["Traceparent"]) > 0 {
-		client := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), propagation.HeaderCarrier(h)))
-		switch {
-		case client.IsSampled():
-			return t.startSpan(trace.SpanKindServer, client.TraceID(), client.SpanID())
-		case client.IsValid():
-			return nil
-		}
-	}
-	if rand.Float64() >= t.cfg.Share {
+
+	// The header tracestate is left out, because its text would reach the collector.
+	carrier := propagation.MapCarrier{"traceparent": h.Get("Traceparent")}
+	client := propagation.TraceContext{}.Extract(context.Background(), carrier)
+
+	s := t.startSpan(trace.SpanKindServer, trace.SpanContextFromContext(client))
+	if !s.recorded.IsRecording() {
 		return nil
 	}
-	high, low := newID(), newID()
-	return t.startSpan(trace.SpanKindServer, trace.TraceID(append(high[:], low[:]...)), trace.SpanID{})
+	return s
 }
 
-func (t *Tracer) startSpan(kind trace.SpanKind, id trace.TraceID, parent trace.SpanID) *Span {
-	return &Span{tracer: t, trace: id, id: newID(), parent: parent, kind: kind, start: time.Now()}
-}
-
-// newID returns a random span ID that is not zero.
-func newID() (id trace.SpanID) {
-	binary.BigEndian.PutUint64(id[:], max(1, rand.Uint64())) // 0 is not a valid id
-	return id
+func (t *Tracer) startSpan(kind trace.SpanKind, parent trace.SpanContext) *Span {
+	_, recorded := t.spans.Start(trace.ContextWithSpanContext(context.Background(), parent), "", trace.WithSpanKind(kind))
+	return &Span{tracer: t, recorded: recorded}
 }
 
 // Child starts a child span of s. remote says that the child is a call to another node.
 func (s *Span) Child(remote bool) *Span {
 	s.children.Add(1)
 	if remote {
-		return s.tracer.startSpan(trace.SpanKindClient, s.trace, s.id)
+		return s.tracer.startSpan(trace.SpanKindClient, s.recorded.SpanContext())
 	}
-	return s.tracer.startSpan(trace.SpanKindInternal, s.trace, s.id)
+	return s.tracer.startSpan(trace.SpanKindInternal, s.recorded.SpanContext())
 }
 
 // Full reports whether s has reached maxChildren, so that the caller should not trace the request's
@@ -87,19 +70,17 @@ func (s *Span) Child(remote bool) *Span {
 func (s *Span) Full() bool { return s.children.Load() >= maxChildren }
 
 // Set adds a string attribute. The text leaves the cluster, so it must not contain client data.
-func (s *Span) Set(key, text string) {
-	s.attributes = append(s.attributes, attribute{key, value{Text: text}})
-}
+func (s *Span) Set(key, text string) { s.recorded.SetAttributes(attribute.String(key, text)) }
 
 // SetInt adds an integer attribute.
-func (s *Span) SetInt(key string, n int) {
-	s.attributes = append(s.attributes, attribute{key, value{Int: strconv.Itoa(n)}})
-}
+func (s *Span) SetInt(key string, n int) { s.recorded.SetAttributes(attribute.Int(key, n)) }
 
 // End ends the span, gives it a name, and queues it for export. failed sets the span's status to
-// error. End must be called only once, and does not block.
+// error. End does not block.
 func (s *Span) End(name string, failed bool) {
-	// Use the monotonic clock, so that a span never ends before its start.
-	s.name, s.failed, s.end = name, failed, s.start.Add(time.Since(s.start))
-	s.tracer.enqueue(s)
+	s.recorded.SetName(name)
+	if failed {
+		s.recorded.SetStatus(codes.Error, "")
+	}
+	s.recorded.End()
 }

@@ -2,44 +2,33 @@ package tracing
 
 import (
 	"context"
-	"errors"
-	"net/http"
-	"net/url"
-	"sync"
-	"sync/atomic"
+	"fmt"
+	"log/slog"
 	"time"
+
+	"github.com/go-logr/logr/funcr"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/trace"
 )
 
 const (
-	maxQueued      = 8192 // spans; further ones are dropped
+	maxQueued      = 8192 // spans that have ended and are not exported yet; further ones are dropped
 	maxBatch       = 512
 	exportInterval = time.Second
-	exportTimeout  = 5 * time.Second
 	flushTimeout   = 2 * time.Second
-	// warnQuietPeriod is how long no span must have been lost before another loss is logged.
-	warnQuietPeriod = 10 * time.Minute
 )
-
-var errQueueOverflow = errors.New("spans are produced faster than the collector accepts them")
 
 // Tracer creates the spans of one node and exports them. It is safe for concurrent use, and must be
 // closed.
 type Tracer struct {
-	cfg      Config
-	endpoint *url.URL
-	http     *http.Transport
+	provider *sdk.TracerProvider
+	spans    trace.Tracer
+	exporter *exporter
 	pending  pendingAnnouncements
 	inFlight inFlightCounts
-
-	queue         chan *Span
-	overflowed    atomic.Bool
-	sent, dropped atomic.Uint64
-	lastLoss      time.Time // used only by the sender goroutine
-
-	sender   sync.WaitGroup
-	stopping chan struct{}
-	closing  sync.Once
-	abort    context.CancelFunc
 }
 
 // Stats counts the spans that the collector accepted and the spans that were dropped.
@@ -48,18 +37,35 @@ type Stats struct{ Sent, Dropped uint64 }
 // New returns a Tracer and starts its sender goroutine. It does not check that the collector is
 // reachable.
 func New(cfg Config) (*Tracer, error) {
-	endpoint, err := cfg.collectorURL()
+	defaults := resource.NewSchemaless(attribute.String("service.name", "cartwheel"),
+		attribute.String("service.instance.id", cfg.Node), attribute.String("service.version", cfg.Version))
+	process, err := resource.Merge(defaults, resource.Environment())
+	if err != nil {
+		return nil, fmt.Errorf("describe the node for its traces: %w", err)
+	}
+
+	exporter, err := newExporter(cfg)
 	if err != nil {
 		return nil, err
 	}
-	ctx, abort := context.WithCancel(context.Background())
-	t := &Tracer{
-		cfg: cfg, endpoint: endpoint, queue: make(chan *Span, maxQueued), stopping: make(chan struct{}), abort: abort,
-		http: &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: exportTimeout, MaxResponseHeaderBytes: maxResponseBytes},
-	}
+
+	batches := sdk.NewBatchSpanProcessor(exporter,
+		sdk.WithMaxQueueSize(maxQueued), sdk.WithMaxExportBatchSize(maxBatch), sdk.WithBatchTimeout(exportInterval))
+	provider := sdk.NewTracerProvider(sdk.WithResource(process), sdk.WithSpanProcessor(countedQueue{batches, exporter}),
+		sdk.WithSampler(sdk.ParentBased(sdk.TraceIDRatioBased(cfg.Share))))
+
+	t := &Tracer{provider: provider, spans: provider.Tracer("cartwheel"), exporter: exporter}
 	t.inFlight.byMember = map[string]int{}
-	t.sender.Go(func() { t.run(ctx) })
 	return t, nil
+}
+
+// LogSDKProblems sends the SDK's warnings, such as those about its variables, to log instead of the standard error.
+// It applies to the whole process.
+func LogSDKProblems(log *slog.Logger) {
+	warn := func(_, problem string) { log.Warn("the OpenTelemetry SDK reports a problem", "err", problem) }
+
+	otel.SetLogger(funcr.New(warn, funcr.Options{Verbosity: 1}))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { warn("", err.Error()) }))
 }
 
 // Stats returns the counters, which are zero for a nil Tracer.
@@ -67,75 +73,31 @@ func (t *Tracer) Stats() Stats {
 	if t == nil {
 		return Stats{}
 	}
-	return Stats{Sent: t.sent.Load(), Dropped: t.dropped.Load()}
+	return Stats{Sent: t.exporter.sent.Load(), Dropped: t.exporter.dropped.Load()}
 }
 
 // Close exports the queued spans, and drops those that are still unsent after two seconds. It may
 // be called more than once.
 func (t *Tracer) Close() {
-	t.closing.Do(func() {
-		defer time.AfterFunc(flushTimeout, t.abort).Stop()
-		close(t.stopping)
-		t.sender.Wait()
-		t.abort()
-		t.http.CloseIdleConnections()
-	})
+	defer time.AfterFunc(flushTimeout, t.exporter.abort).Stop()
+
+	// With a deadline, Shutdown would return before its goroutine has exited. Without one, it cannot fail.
+	_ = t.provider.Shutdown(context.Background())
 }
 
-// enqueue queues a span for export, or drops and counts the span if the queue is full.
-func (t *Tracer) enqueue(s *Span) {
-	select {
-	case t.queue <- s:
-	default:
-		t.dropped.Add(1)
-		t.overflowed.Store(true)
-	}
+// countedQueue drops spans before the SDK's queue is full, because the SDK does not say how many it drops.
+type countedQueue struct {
+	sdk.SpanProcessor
+	exporter *exporter
 }
 
-// run exports the queued spans in batches, until the tracer is stopping and the queue is empty.
-func (t *Tracer) run(ctx context.Context) {
-	for last := false; !last; {
-		var batch []*Span
-		if batch, last = t.nextBatch(); len(batch) > 0 {
-			t.exportBatch(ctx, batch)
-		}
-	}
-}
-
-// nextBatch collects queued spans until the batch is full or exportInterval has passed. last is
-// true if the tracer is stopping and the queue is empty.
-func (t *Tracer) nextBatch() (batch []*Span, last bool) {
-	due := time.After(exportInterval)
-	for len(batch) < maxBatch {
-		select {
-		case s := <-t.queue:
-			batch = append(batch, s)
-		case <-due:
-			return batch, false
-		case <-t.stopping:
-			if len(t.queue) == 0 {
-				return batch, true
-			}
-		}
-	}
-	return batch, false
-}
-
-// exportBatch sends a batch to the collector, and counts the accepted and the lost spans. It logs a
-// loss, including an overflow of the queue, only if no span was lost during the preceding
-// warnQuietPeriod.
-func (t *Tracer) exportBatch(ctx context.Context, batch []*Span) {
-	accepted, err := t.postWithRetries(ctx, batch)
-	t.sent.Add(uint64(accepted))
-	t.dropped.Add(uint64(len(batch) - accepted))
-	if t.overflowed.Swap(false) && err == nil {
-		err = errQueueOverflow
-	}
-	if err == nil {
+func (q countedQueue) OnEnd(s sdk.ReadOnlySpan) {
+	if q.exporter.queued.Add(1) <= maxQueued {
+		q.SpanProcessor.OnEnd(s)
 		return
 	}
-	if time.Since(t.lastLoss) > warnQuietPeriod {
-		t.cfg.Logger.Warn("dropping trace spans; check the collector, or lower --trace-share", "collector", t.endpoint.Host, "err", err)
-	}
-	t.lastLoss = time.Now()
+
+	q.exporter.queued.Add(-1)
+	q.exporter.dropped.Add(1)
+	q.exporter.hasOverflowed.Store(true)
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/trace"
 )
 
 // newTestTracer returns a tracer and its log. The fake collector sends response for each request.
@@ -25,7 +28,7 @@ func newTestTracer(t *testing.T, share float64, response string) (*Tracer, *stri
 		if err != nil {
 			return
 		}
-		if _, password, _ := r.BasicAuth(); password != "secret" || r.URL.Path != "/v1/traces" {
+		if _, password, _ := r.BasicAuth(); password != "secret" || r.URL.String() != "/secret?key=secret" {
 			t.Errorf("the collector got %s with the password %q", r.URL, password)
 		}
 		io.Copy(io.Discard, r.Body)
@@ -36,7 +39,7 @@ func newTestTracer(t *testing.T, share float64, response string) (*Tracer, *stri
 	}
 	log := new(strings.Builder)
 	tracer, err := New(Config{
-		URL: "HTTP://me:secret@collector.test/?key=secret", Share: share, Logger: slog.New(slog.NewTextHandler(log, nil)),
+		URL: "HTTP://me:secret@collector.test/secret?key=secret", Share: share, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			if response == "down" {
 				return nil, errors.New("connection refused")
@@ -54,21 +57,24 @@ func newTestTracer(t *testing.T, share float64, response string) (*Tracer, *stri
 }
 
 func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
-	const ok = "HTTP/1.0 200 OK\r\n\r\n"
+	const ok = "HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n"
 	for _, c := range []struct {
 		response, logged string
 		sent             uint64
 	}{
 		{ok, "", 9},
 		{ok + `{"partialSuccess":{}}`, "", 9},
-		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejected 1 of 3", 6},
-		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejected 99", 0},
-		{ok + strings.Repeat("<p>", maxResponseBytes), "not a valid OTLP", 0},
+		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "1 spans rejected", 6},
+		{ok + `{"partialSuccess":{"errorMessage":"only a warning"}}`, "", 9},
+		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "99 spans rejected", 0},
+		{ok + strings.Repeat(" ", 2*maxResponseBytes), "too large", 0},
+		{"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\n<p>", "not a valid OTLP", 0},
+		{"HTTP/1.0 401 No\r\n\r\nthe token secret is unknown", "401", 0},
 		{"HTTP/1.0 307 Go\r\nLocation: /elsewhere\r\n\r\n", "307", 0},
-		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},
+		{"HTTP/1.0 503 No\r\n\r\n", "Service Unavailable", 0},
 		{"\x00\x00\x06\x04\n", "malformed", 0},
 		{"down", "refused", 0},
-		{"unresponsive", "deadline", 0},
+		{"unresponsive", "exceeded", 0}, // net/http words its timeout in two ways.
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			tracer, log := newTestTracer(t, 1, c.response)
@@ -107,19 +113,39 @@ func TestUnresponsiveCollectorBlocksNeitherRequestsNorClose(t *testing.T) {
 	})
 }
 
+func parentOf(s *Span) trace.SpanContext { return s.recorded.(sdk.ReadOnlySpan).Parent() }
+
+func isChildOf(child, parent *Span) bool {
+	return parentOf(child).WithRemote(false).Equal(parent.recorded.SpanContext())
+}
+
+func TestNilTracerAllocatesNothing(t *testing.T) {
+	var off *Tracer
+	header := http.Header{"Traceparent": {sampledParent}}
+
+	allocations := testing.AllocsPerRun(10, func() {
+		if off.Request(header) != nil || off.Serve("n1", nil) != nil {
+			t.Error("a request has a span")
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("a request takes %v allocations", allocations)
+	}
+}
+
 func TestValidTraceparentOverridesSampling(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
 	never, _ := newTestTracer(t, 0, "down")
 	always, _ := newTestTracer(t, 1, "down")
 	header := func(text string) http.Header { return http.Header{"Traceparent": {text}} }
-	if s := never.Request(header("00-" + id + "-00000000000000aa-01")); s == nil || s.trace.String() != id || s.parent[7] != 0xaa {
+	if s := never.Request(header("00-" + id + "-00000000000000aa-01")); s == nil || parentOf(s).TraceID().String() != id || parentOf(s).SpanID()[7] != 0xaa {
 		t.Errorf("a sampled trace continues as %+v", s)
 	}
 	if always.Request(header("00-"+id+"-00000000000000aa-00")) != nil {
 		t.Error("a trace that is not sampled has a span")
 	}
 	for _, bad := range []string{"", "\xff", "00-" + id, "00-" + id + "-0000000000000000-01"} {
-		if s := always.Request(header(bad)); never.Request(header(bad)) != nil || s == nil || s.parent.IsValid() || !s.trace.IsValid() {
+		if s := always.Request(header(bad)); never.Request(header(bad)) != nil || s == nil || parentOf(s).IsValid() {
 			t.Errorf("%q is not ignored", bad)
 		}
 	}
@@ -136,7 +162,7 @@ func TestAnnouncementIsForOneRequest(t *testing.T) {
 		if tracer.Serve("n3", request) != nil || tracer.Serve("n1", []byte("read l")) != nil {
 			t.Error("another request got the span")
 		}
-		if s := tracer.Serve("n1", request); s == nil || s.trace != span.trace || s.parent != span.id || tracer.Serve("n1", request) != nil {
+		if s := tracer.Serve("n1", request); s == nil || !isChildOf(s, span) || tracer.Serve("n1", request) != nil {
 			t.Errorf("the request got %+v, or its repetition a span", s)
 		}
 		for i := range 2 * maxPending {

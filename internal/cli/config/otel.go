@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/tracing"
@@ -27,6 +25,7 @@ func tracesAreOff(k flagValues) bool {
 
 // otelEnv reads the standard variables of OpenTelemetry. A platform often sets them for all its programs, so an unusable
 // variable causes a warning and never stops the node. Warnings do not quote values, which may be secret.
+// The SDK reads the variables for headers, compression and the resource itself.
 type otelEnv struct {
 	variables map[string]string // omits empty variables, which count as unset
 	log       *slog.Logger
@@ -58,14 +57,6 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 	if !shareIsSet {
 		c.Share = o.samplingRate(c.Share)
 	}
-	var valid bool
-	if c.Resource, valid = o.parsePairs("OTEL_RESOURCE_ATTRIBUTES"); !valid { // the specification discards the whole list
-		o.warnIgnored("OTEL_RESOURCE_ATTRIBUTES", pairsAdvice)
-		clear(c.Resource)
-	}
-	if service := o.variables["OTEL_SERVICE_NAME"]; service != "" {
-		c.Resource["service.name"] = service
-	}
 	for _, name := range slices.Sorted(maps.Keys(o.variables)) {
 		if unsupportedOTel.MatchString(name) {
 			o.warnIgnored(name, "Cartwheel does not support it")
@@ -74,7 +65,7 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 	return c
 }
 
-var unsupportedOTel = regexp.MustCompile(`^OTEL_(BSP_|SPAN_|ATTRIBUTE_|PROPAGATORS$|(EXPERIMENTAL_)?CONFIG_FILE$)`)
+var unsupportedOTel = regexp.MustCompile(`^OTEL_(BSP_|PROPAGATORS$|(EXPERIMENTAL_)?CONFIG_FILE$)`)
 
 func (o otelEnv) warnIgnored(name, reason string) { o.log.Warn("ignoring " + name + ": " + reason) }
 
@@ -128,37 +119,19 @@ func (o otelEnv) isEnabled(name, endpoint string) bool {
 	return false
 }
 
-var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
-
-// readExporter sets the headers, timeout, compression and TLS configuration of c from the
-// variables. It skips an invalid value with a warning.
+// readExporter applies the exporter's variables to c. It skips an invalid value with a warning.
 func (o otelEnv) readExporter(c *tracing.Config) {
-	name, _ := o.exporterOption("HEADERS")
-	c.Header = http.Header{}
-	headers, valid := o.parsePairs(name)
-	if !valid { // the other headers may contain the credentials, so they are still sent
-		o.warnIgnored("the malformed entries of "+name, pairsAdvice)
-	}
-	for key, value := range headers {
-		if !headerName.MatchString(key) || strings.ContainsFunc(value, unicode.IsControl) {
-			o.warnIgnored("one entry of "+name, "it is not a valid HTTP header; check for stray quotes")
-			continue
-		}
-		c.Header.Set(key, value)
-	}
+	c.UsesExporterVariables = true
+
+	_, protocol := o.exporterOption("PROTOCOL")
+	c.Protobuf = strings.EqualFold(protocol, "http/protobuf")
+
 	if name, value := o.exporterOption("TIMEOUT"); value != "" {
 		if ms, err := strconv.ParseInt(value, 10, 32); err != nil || ms < 0 {
 			o.warnIgnored(name, "use a number of milliseconds")
 		} else {
 			c.Timeout = cmp.Or(time.Duration(ms)*time.Millisecond, time.Hour) // 0 means no limit, and the tracer has its own
 		}
-	}
-	name, value := o.exporterOption("COMPRESSION")
-	if c.Gzip = strings.EqualFold(value, "gzip"); !c.Gzip && value != "" && !strings.EqualFold(value, "none") {
-		o.warnIgnored(name, "use gzip or none")
-	}
-	if name, value := o.exporterOption("PROTOCOL"); value != "" && !strings.EqualFold(value, "http/json") {
-		o.log.Info("sending traces as http/json, the only supported protocol, regardless of " + name)
 	}
 	c.TLS = o.tlsConfig()
 }
@@ -209,25 +182,4 @@ func (o otelEnv) samplingRate(defaultRate float64) float64 {
 		o.warnIgnored(sampler, "use parentbased_traceidratio, parentbased_always_on or parentbased_always_off")
 	}
 	return defaultRate
-}
-
-const pairsAdvice = "use key=value pairs separated by commas, with percent-encoded values"
-
-// parsePairs parses the named variable as a list of the form key=value,key=value with
-// percent-encoded values. It skips malformed entries, and reports whether all entries were valid.
-func (o otelEnv) parsePairs(name string) (pairs map[string]string, valid bool) {
-	pairs, valid = map[string]string{}, true
-	for entry := range strings.SplitSeq(o.variables[name], ",") {
-		if strings.TrimSpace(entry) == "" {
-			continue
-		}
-		key, encoded, ok := strings.Cut(entry, "=")
-		value, err := url.PathUnescape(strings.TrimSpace(encoded))
-		if key = strings.TrimSpace(key); !ok || key == "" || err != nil {
-			valid = false
-			continue
-		}
-		pairs[key] = value
-	}
-	return pairs, valid
 }

@@ -20,24 +20,20 @@ func TestOTelVariables(t *testing.T) {
 		{"", endpoint + "OTEL_TRACES_EXPORTER=none", "url= ", ""},
 		{"", endpoint + "OTEL_TRACES_EXPORTER=zipkin", "url= ", "does not include otlp"},
 		{"", endpoint + otlp + "PROTOCOL=grpc", "url= ", "is grpc"},
-		{"", endpoint + otlp + "PROTOCOL=http/protobuf", "url=http", "as http/json"},
+		{"", endpoint + otlp + "PROTOCOL=http/protobuf", "protobuf=true", "enabled"},
 		{"", otlp + "ENDPOINT=secret:4317", "url= ", "not an http"},
-		{"traces: http://e.test", "OTEL_SDK_DISABLED=true " + otlp + "HEADERS=k=a%20b+c=", "url=http://e.test share=0.01 map[K:[a b+c=]]", ""},
-		{"traces: http://e.test", endpoint + otlp + "HEADERS=k=secret", "url=http://e.test share=0.01 map[] ", "different collector"},
-		{"", endpoint + otlp + "HEADERS=secret", " map[] ", "key=value"},
-		{"", endpoint + otlp + "HEADERS=a=secret%,k=v,secret", " map[K:[v]] ", "key=value"},
-		{"", endpoint + "OTEL_RESOURCE_ATTRIBUTES=a=b,secret", " map[] map[] ", "key=value"},
-		{"", endpoint + otlp + `HEADERS="k=secret"`, " map[] ", "stray quotes"},
-		{"", endpoint + "OTEL_SERVICE_NAME=s OTEL_RESOURCE_ATTRIBUTES=service.name=r,a=b", "map[a:b service.name:s]", "enabled"},
+		{"traces: http://e.test", "OTEL_SDK_DISABLED=true " + otlp + "HEADERS=k=secret", "url=http://e.test share=0.01 variables=true", ""},
+		{"traces: http://c.test:4318", endpoint + otlp + "PROTOCOL=grpc", "variables=true protobuf=false", ""},
+		{"traces: http://e.test", endpoint + otlp + "HEADERS=k=secret", "url=http://e.test share=0.01 variables=false", "different collector"},
 		{"", endpoint + "OTEL_TRACES_SAMPLER=parentbased_traceidratio OTEL_TRACES_SAMPLER_ARG=0.5", "share=0.5", "enabled"},
 		{"", endpoint + "OTEL_TRACES_SAMPLER=traceidratio OTEL_TRACES_SAMPLER_ARG=NaN", "share=0.01", "from 0 to 1"},
 		{"trace-share: 0.01", endpoint + "OTEL_TRACES_SAMPLER=always_on", "share=0.01", "enabled"},
-		{"", endpoint + otlp + "TIMEOUT=1500 " + otlp + "COMPRESSION=gzip OTEL_BSP_MAX_QUEUE_SIZE=1", "1.5s true", "ignoring OTEL_BSP"},
+		{"", endpoint + otlp + "TIMEOUT=1500 OTEL_BSP_MAX_QUEUE_SIZE=1", "1.5s", "ignoring OTEL_BSP"},
 		{"", endpoint + otlp + "CERTIFICATE=~/ca.crt", "url=http", "starts with ~"},
 	} {
 		cfg, logs := readConfig(t, "name: a\ndata: d\n"+c.file, strings.Fields(c.variables)...)
 		tr := cfg.Traces
-		got := fmt.Sprintf("url=%s share=%v %v %v %v %v", tr.URL, tr.Share, tr.Header, tr.Resource, tr.Timeout, tr.Gzip)
+		got := fmt.Sprintf("url=%s share=%v variables=%v protobuf=%v %v", tr.URL, tr.Share, tr.UsesExporterVariables, tr.Protobuf, tr.Timeout)
 		if !strings.Contains(got, c.want) || !strings.Contains(logs, c.logged) || c.logged == "" && logs != "" || strings.Contains(logs, "secret") {
 			t.Errorf("%q with %s: got %s and the log %q; want %q and %q", c.file, c.variables, got, logs, c.want, c.logged)
 		}

@@ -14,6 +14,7 @@ import (
 	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/base/threadlimit"
+	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/exit"
@@ -68,6 +69,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 			cfg.Network = switches.Network()
 			cfg.ChaosURL = os.Getenv(config.ChaosVariable)
 		}
+		tracing.LogSDKProblems(cfg.Logger)
 		cfg.Memory = effectiveMemoryLimit(cfg.Memory, memlimit.Detect(), cfg.Logger)
 		defer limitHeap(cfg.Memory)()
 		if limit, isLimited := threadlimit.Detect(); isLimited {

@@ -99,6 +99,8 @@ func Libraries() []Library {
 			"other packages learn about failures through the cluster view"},
 		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/model/crdt"},
 			"this hash defines key placement, the Merkle trees and the stored form of data types, and no other package may depend on its values"},
+		{"go.opentelemetry.io/otel", []string{"internal/base/tracing"},
+			"spans leave the cluster, so one package decides what they can contain"},
 		{"github.com/gorilla/mux", []string{"httpapi/...", "internal/server/web/...", "internal/testkit/nodebench"},
 			"routing belongs to the HTTP layer; a benchmark uses the router as a baseline"},
 	}
