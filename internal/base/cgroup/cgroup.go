@@ -1,5 +1,8 @@
 // Package cgroup finds the control groups of this process, in version 1 or 2, and reads numbers from
 // their files and from /proc.
+//
+// No library does this job. automemlimit reads neither memory.high nor pids.max, and does not reveal
+// the directories in which they are. prometheus/procfs only splits the lines of /proc.
 package cgroup
 
 import (
