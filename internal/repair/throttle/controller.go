@@ -33,7 +33,27 @@ const (
 	minCorrectionOperations = 200
 )
 
+// phase says what the controller is doing. It follows from the rates, so it is not stored.
+//
+//	measuring  ─ a second of measurement has ended ──────────────> adapting
+//	adapting   ─ harm, an overload, or more clients than before ─> measuring
+//	adapting   ─ the reference has expired ──────────────────────> renewing
+//	renewing   ─ a measurement has replaced the reference ───────> adapting, at the earlier rate
+//	renewing   ─ an overload ────────────────────────────────────> measuring
+type phase int
+
+const (
+	// measuring keeps the rate at its minimum until one measurement is complete, even if that
+	// measurement comes too soon after the work to become the reference.
+	measuring phase = iota
+	// adapting compares the clients' service with the reference, and moves the rate above its minimum.
+	adapting
+	// renewing keeps the rate at its minimum until the node has settled and the reference is new.
+	renewing
+)
+
 // controller computes the rate from samples. It does no I/O, and is not safe for concurrent use.
+// While it is adapting, it follows these rules:
 //
 //	the clients                           the rate
 //	are slow                              falls after each window
@@ -57,7 +77,7 @@ type controller struct {
 	quiet        sample        // the unfinished measurement of the next reference
 	working      sample        // the unfinished measurement for correctReference
 	settleLeft   time.Duration // what remains of settleTime
-	pausedRate   float64       // the rate to which the work returns after a routine measurement, or 0
+	pausedRate   float64       // the rate to which the work returns after renewing; 0 in the other phases
 }
 
 // newController returns a controller that starts at the minimum rate. minimum, in objects per second,
@@ -69,6 +89,22 @@ func newController(cfg Config, minimum float64) controller {
 	return controller{caps: caps, hasFixedCaps: cfg.Busy > 0 || cfg.Ceiling > 0, rate: caps.Floor}
 }
 
+func (c *controller) phase() phase {
+	switch {
+	case c.pausedRate > 0:
+		return renewing
+	case c.rate <= c.caps.Floor:
+		return measuring
+	}
+	return adapting
+}
+
+func (c *controller) startMeasuring() { c.rate, c.pausedRate = c.caps.Floor, 0 }
+func (c *controller) startRenewing()  { c.rate, c.pausedRate = c.caps.Floor, c.rate }
+func (c *controller) finishRenewing() { c.rate, c.pausedRate = c.pausedRate, 0 }
+
+func (c *controller) isReferenceExpired() bool { return c.referenceAge >= referenceLifetime }
+
 // adjustRate adapts the rate to the window that has just ended.
 func (c *controller) adjustRate(w sample) {
 	weight := min(1, float64(w.duration)/float64(referenceTime))
@@ -76,25 +112,34 @@ func (c *controller) adjustRate(w sample) {
 	c.throughput += weight * (w.service().throughput - c.throughput)
 	c.recent.add(w)
 
-	isAtMinimum := c.rate <= c.caps.Floor
-	isWorking := !isAtMinimum && w.workRate() > c.caps.Floor
+	current := c.phase()
+	isWorking := current == adapting && w.workRate() > c.caps.Floor
 	hasMeasured := c.updateReference(w, isWorking)
-	isExpired := c.referenceAge >= referenceLifetime
+
+	switch {
+	case current != adapting && !hasMeasured:
+		c.isBackingOff = c.isBackingOff || c.reference.isSlow(w)
+	case current == renewing:
+		if !c.isReferenceExpired() {
+			c.finishRenewing()
+		}
+		c.recent = sample{}
+	default:
+		c.adapt(w, isWorking)
+	}
+}
+
+// adapt takes one step of the rate, or starts another phase. It also takes the first step after measuring.
+func (c *controller) adapt(w sample, isWorking bool) {
 	steps := min(maxSteps, float64(w.duration)/float64(window))
 
 	switch {
-	case isAtMinimum && !hasMeasured:
-		c.isBackingOff = c.isBackingOff || c.reference.isSlow(w)
-		return
-	case c.pausedRate > 0 && isExpired:
-	case c.pausedRate > 0:
-		c.rate, c.pausedRate = c.pausedRate, 0
 	case c.reference.isSlow(w):
 		c.lowerRate(w, steps)
 	case isWorking && c.reference.isOutgrownBy(c.throughput):
-		c.rate = c.caps.Floor
-	case isExpired && w.operations > 0:
-		c.rate, c.pausedRate = c.caps.Floor, c.rate
+		c.startMeasuring()
+	case c.isReferenceExpired() && w.operations > 0:
+		c.startRenewing()
 	case !c.reference.isBusy():
 		c.raiseRate(w, steps)
 	case c.recent.duration < referenceTime:
@@ -127,8 +172,9 @@ func (c *controller) updateReference(w sample, isWorking bool) bool {
 	measured := c.quiet.service()
 	c.quiet = sample{}
 
+	hasSettled := c.settleLeft == 0
 	isUseless := c.reference.throughput == 0 || c.reference.isOutgrownBy(measured.throughput)
-	if c.settleLeft == 0 || isUseless {
+	if hasSettled || isUseless {
 		c.reference, c.referenceAge, c.working = measured, 0, sample{}
 	}
 	return true

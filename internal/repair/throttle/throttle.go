@@ -141,7 +141,7 @@ func (t *Throttle) closeWindow() {
 	before := t.mu.rate
 	t.mu.adjustRate(w)
 	if t.isOverloaded() {
-		t.mu.rate, t.mu.pausedRate = t.mu.caps.Floor, 0
+		t.mu.startMeasuring()
 	}
 	if after := t.mu.rate; after != before {
 		t.setRate(after)
