@@ -15,7 +15,7 @@ const (
 	// burst is the number of objects that may pass at once, which is one batch of a transfer.
 	burst = 256
 	// maxPause is the longest pause that a sender is asked for. It is well below the time after
-	// which a peer counts as unresponsive.
+	// which an idle anti-entropy session loses its slot.
 	maxPause = 4 * time.Second
 	// maxLatency caps the latency that is recorded for one operation. A timeout means that a peer
 	// is down, and not that this node is overloaded.

@@ -21,6 +21,9 @@ const DefaultWriteTimeout = 7 * time.Minute
 // ReadTimeout is how long a client may take to send the header and the body of a request.
 const ReadTimeout = time.Minute
 
+// idleTimeout is how long a connection stays open without a request.
+const idleTimeout = 2 * time.Minute
+
 // Config limits the time and memory of connections. Zero fields select the defaults.
 type Config struct {
 	WriteTimeout    time.Duration // from the header to the end of the response; default DefaultWriteTimeout
@@ -52,7 +55,7 @@ func New(handler http.Handler, cfg Config) *Server {
 		ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:       ReadTimeout,
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout),
-		IdleTimeout:       2 * time.Minute,
+		IdleTimeout:       idleTimeout,
 		// This limit fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with
 		// several thousand entries. It includes the request line, and larger headers get 431.
 		MaxHeaderBytes: 256 << 10,
