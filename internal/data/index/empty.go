@@ -10,7 +10,7 @@ import (
 // emptinessTimeout limits the wait for a member to say whether it has entries.
 const emptinessTimeout = time.Second
 
-// isIndexEmpty reports whether all members that the query could read confirm that they have no entry for its bucket and
+// isIndexEmpty reports whether all members that the query has read confirm that they have no entry for its bucket and
 // field. An index that is in use mostly has a local entry, so an ordinary query without hits sends no further request.
 func (r *run) isIndexEmpty(ctx context.Context) (isEmpty bool, err error) {
 	target := r.target()
@@ -18,11 +18,9 @@ func (r *run) isIndexEmpty(ctx context.Context) (isEmpty bool, err error) {
 		return false, nil
 	}
 
-	var members []string
-	for m, state := range r.states {
-		if state.Index != nil && state.Index.IsReady {
-			members = append(members, r.view.UUID(m))
-		}
+	members := make([]string, len(r.sources))
+	for i, m := range r.sources {
+		members[i] = r.view.UUID(m)
 	}
 
 	results := countEndpoint.Broadcast(ctx, r.s.cfg.Call, members, emptinessTimeout, countRequest{target: target})

@@ -50,6 +50,8 @@ type HitQuery struct {
 	FindTerm func(hit Hit, o vclock.Object) (term string, isHit bool)
 	// Accepts has the last word on the term of each hit. An error stops the read.
 	Accepts func(term string) (bool, error)
+	// OnDone, if set, receives the members that a successful read has relied on, as indices in the view of the last Check.
+	OnDone func(members []int)
 }
 
 // Hits calls visit on the caller's goroutine with batches of hits, in the order of their positions. A
@@ -67,9 +69,26 @@ func (c *Coordinator) Hits(ctx context.Context, q HitQuery, visit func([]Hit) er
 			if r.waitsForBuild() {
 				return ErrIndexBuilding
 			}
-			return r.mergeAll(&hitSink{run: r, query: &q, visit: visit})
+
+			err := r.mergeAll(&hitSink{run: r, query: &q, visit: visit})
+			if err == nil && q.OnDone != nil {
+				q.OnDone(r.assignedMembers())
+			}
+			return err
 		})
 	})
+}
+
+// assignedMembers returns the members that are being read for any partition. Those that have failed are not among them.
+func (r *run) assignedMembers() (members []int) {
+	for _, owners := range r.assigned {
+		for _, m := range owners {
+			if !slices.Contains(members, m) {
+				members = append(members, m)
+			}
+		}
+	}
+	return members
 }
 
 // ErrIndexBuilding means that a query would be complete if the members had built its index. A partial query fails with it too.
