@@ -23,6 +23,7 @@ func TestLateAttempts(t *testing.T) {
 				defer c.stopAllNodes()
 				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
 				c.createAbandonedTypes()
+				time.Sleep(5 * time.Second) // Owners that have just started refuse the retries of a busy key.
 				isForwarded := nodes > 3
 				checked, forwarded := c.checkLateAttempts(rng, isForwarded)
 				t.Logf("%d keys were checked, and %d writes were forwarded to the paused node", checked, forwarded)
