@@ -267,7 +267,11 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 			header := header.Clone()
 			header.Set("X-Cartwheel-Attempt", number)
 			resp := l.c.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
-			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, resp.Status) {
+			isExpected := slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, resp.Status)
+
+			// These histories reap at once, so a round may have removed the record of an earlier attempt.
+			isLawfulRefusal := l.c.plan.reaps && number != "1" && resp.Header.Get("X-Cartwheel-Error-Code") == "outcome_unknown"
+			if !isExpected && !isLawfulRefusal {
 				l.c.t.Errorf("attempt %s of %s %s: %v", number, method, path, resp)
 			}
 			return resp.Status
