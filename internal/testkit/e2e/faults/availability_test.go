@@ -13,7 +13,10 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-const availabilityPage = "docs/concepts/availability.md"
+const (
+	availabilityPage    = "docs/concepts/guarantees.md"
+	availabilitySection = "What works during failures"
+)
 
 var threeNodes, twoNodes = []string{"n1", "n2", "n3"}, []string{"n4", "n5"}
 
@@ -38,7 +41,7 @@ var requiredOwners = map[string]int{"yes": 0, "1 owner": 1, "2 owners": 2, "no":
 // TestAvailabilityTable checks every cell of the manual's table against a cluster of five nodes.
 func TestAvailabilityTable(t *testing.T) {
 	t.Parallel()
-	table, err := parseAvailability(lab.ReadFile(t, availabilityPage))
+	table, err := parseAvailability(lab.ReadSection(t, availabilityPage, availabilitySection))
 	if err != nil {
 		t.Fatalf("%s: %v", availabilityPage, err)
 	}
@@ -160,7 +163,7 @@ func parseAvailability(page string) (map[string][]string, error) {
 
 func TestAvailabilityTableRejectsUncheckedClaims(t *testing.T) {
 	t.Parallel()
-	page := lab.ReadFile(t, availabilityPage)
+	page := lab.ReadSection(t, availabilityPage, availabilitySection)
 	for _, edit := range []struct{ old, new, want string }{
 		{"| Two nodes down", "| Four nodes down", "columns"},
 		{"| List keys", "| Sort keys", "has no probe"},
