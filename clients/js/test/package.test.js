@@ -43,7 +43,9 @@ test("instanceof holds between the errors of import and require", async () => {
 
 test("the README's examples print what their comments say, and then exit", needsCluster, () => {
   const unused = [...endpoints];
-  const program = findAll(read("README.md"), /```js\n(.*?)```/gs)
+  // The example for Express is a server of its own, which TestExpressExampleOfTheManual runs.
+  const readme = read("README.md").replace(/\n## Web sessions in Express\n.*?(?=\n## )/s, "");
+  const program = findAll(readme, /```js\n(.*?)```/gs)
     .join("")
     .replace(/http:\/\/127\.0\.0\.1:\d+/g, () => unused.shift());
   const output = execFileSync(process.execPath, ["--input-type=module"], { input: program, cwd: root, encoding: "utf8" });

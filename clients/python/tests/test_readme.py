@@ -23,7 +23,7 @@ class ReadmeTest(ClusterTest):
     def test_examples(self) -> None:
         text = re.sub(r"(?m)^```.*$", "", README.read_text(encoding="utf-8"))
         text, clients = re.subn(r"Client\(.*\)", f"Client({self.endpoints}, timeout={TIMEOUT})", text)
-        self.assertEqual(clients, 2)
+        self.assertEqual(clients, 3)
         examples = doctest.DocTestParser().get_doctest(text + MORE_CHECKS, {}, "README", str(README), 0)
         report: list[str] = []
         result = doctest.DocTestRunner(verbose=False).run(examples, out=report.append)

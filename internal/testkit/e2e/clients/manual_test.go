@@ -30,12 +30,6 @@ func TestGuides(t *testing.T) {
 		if page == clientsPage {
 			continue // TestFromAnotherModule and TestInstallAsModule run its shell commands.
 		}
-		if page == "docs/develop/web-sessions.md" {
-			continue // Package frameworks runs its examples.
-		}
-		if page == "docs/develop/build-cache.md" {
-			continue // Package largevalues runs its examples.
-		}
 		guide := lab.ReadFile(t, page)
 		session, err := e2e.ParseConsole(guide)
 		if err != nil {

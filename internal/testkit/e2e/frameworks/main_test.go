@@ -40,7 +40,7 @@ func installedProject(t *testing.T, language string) string {
 	t.Helper()
 	if projects[language] == "" {
 		dir, source := newProject(t, language), "clients/"+language
-		install, _, _ := strings.Cut(codeBlock(t, source+"/README.md", "sh"), "\n")
+		install, _, _ := strings.Cut(codeBlock(t, source+"/README.md", "# Cartwheel for", "sh"), "\n")
 		// pip writes into the source directory. Deleting the copy also shows that the project does not depend on it.
 		must(t, os.CopyFS(filepath.Join(dir, source), os.DirFS(filepath.Join(lab.Root, source))))
 		run(t, dir, strings.ReplaceAll(install, "PATH-OF-THE-CLONE", ".")+"\nrm -r clients")
@@ -87,12 +87,13 @@ func awaitResponse(t *testing.T, server *e2e.Process, url, text string) {
 	})
 }
 
-// codeBlock returns a page's first code block in a language.
-func codeBlock(t *testing.T, page, language string) string {
+// codeBlock returns a page's first code block in a language, after the first heading with that prefix.
+func codeBlock(t *testing.T, page, heading, language string) string {
 	t.Helper()
-	match := regexp.MustCompile("(?s)\n```" + language + "\n(.*?)```").FindStringSubmatch(lab.ReadFile(t, page))
+	_, section, _ := strings.Cut(lab.ReadFile(t, page), heading)
+	match := regexp.MustCompile("(?s)\n```" + language + "\n(.*?)```").FindStringSubmatch(section)
 	if match == nil {
-		t.Fatalf("%s has no code block in %s", page, language)
+		t.Fatalf("%s has no code block in %s after %q", page, language, heading)
 	}
 	return match[1]
 }
@@ -101,7 +102,7 @@ func codeBlock(t *testing.T, page, language string) string {
 func manualExample(t *testing.T, language string, endpoints ...string) string {
 	t.Helper()
 	const listed = `http://127.0.0.1:8098", "http://127.0.0.1:8108", "http://127.0.0.1:8118`
-	example := codeBlock(t, "docs/develop/web-sessions.md", language)
+	example := codeBlock(t, "clients/"+language+"/README.md", "## Web sessions in", language)
 	if !strings.Contains(example, listed) {
 		t.Fatalf("the example has unexpected endpoints:\n%s", example)
 	}

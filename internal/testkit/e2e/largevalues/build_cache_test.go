@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	buildCachePage = "docs/develop/build-cache.md"
+	buildCachePage = "examples/build-cache/README.md"
 	secureHeading  = "\n## Use a secure cluster\n"
 )
 
