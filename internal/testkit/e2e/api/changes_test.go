@@ -22,7 +22,8 @@ func TestEventSourceInABrowser(t *testing.T) {
 		t.Skip("only make test-long tries EventSource in a browser")
 	}
 	t.Parallel()
-	_, script, found := strings.Cut(lab.ReadFile(t, changesPage), "\n```js\n")
+	// The script is marked "javascript", because TestGuides runs all blocks that are marked "js" in Node.js.
+	_, script, found := strings.Cut(lab.ReadFile(t, changesPage), "\n```javascript\n")
 	if script, _, _ = strings.Cut(script, "```"); !found {
 		t.Fatalf("%s has no script", changesPage)
 	}

@@ -43,9 +43,8 @@ var apiPages = []string{
 	"docs/reference/bucket-properties.md",
 	"docs/reference/riak-compatibility.md",
 	"docs/develop/expiry-and-deletes.md",
-	"docs/develop/drops.md",
 	"docs/develop/lists-and-batches.md",
-	"docs/reference/indexes.md",
+	"docs/develop/indexes.md",
 	changesPage,
 	"docs/reference/admin-api.md",
 	metricsPage,
@@ -216,4 +215,4 @@ func undocumentedOperations(operations []string, s e2e.Session) (missing []strin
 	return missing
 }
 
-const changesPage = "docs/reference/changes.md"
+const changesPage = "docs/develop/change-feed.md"
