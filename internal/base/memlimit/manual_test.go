@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualGivesTheBudgets(t *testing.T) {
-	const path = "docs/internals/limits.md"
+	const path = "docs/operate/sizing.md"
 	page, err := os.ReadFile("../../../" + path)
 	if err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func TestManualGivesTheBudgets(t *testing.T) {
 		name        string
 		least, most int64
 	}{
-		{"Record cache, including [stubs](storage.md#stubs)", small.Cache, large.Cache},
+		{"Record cache", small.Cache, large.Cache},
 		{"Digest cache", small.Digests, large.Digests},
 		{"One sorted list", int64(small.List), int64(large.List)},
 		{"Writes of up to 64 KiB queued for commit", small.Queue, large.Queue},

@@ -20,28 +20,35 @@ import (
 )
 
 const (
-	callsPage    = "docs/reference/system-calls.md"
+	callsPage    = "docs/operate/security.md"
 	upgradeGuide = "docs/operate/upgrades.md"
 )
 
 var (
 	listedCall = regexp.MustCompile("`(\\w+)`")
+	newCalls   = regexp.MustCompile(`\(new in (\d+\.\d+\.\d+)\)`)
 	tracedCall = regexp.MustCompile(`(?m)^\d+ +(\w+)\(`)
 	// strace prints the number of a call that it does not know. No real call has such a long number.
 	invalidCall = regexp.MustCompile(`^syscall_0x\w{4,}$`)
 )
 
 // readListedCalls maps each call in the manual to the version that has introduced it, or to "".
+// The purpose of a row ends in "(new in VERSION)" for as long as that version is the current one.
 func readListedCalls(t *testing.T) map[string]string {
 	versions := map[string]string{}
-	for line := range strings.Lines(lab.ReadFile(t, callsPage)) {
+	for line := range strings.Lines(lab.ReadSection(t, callsPage, "System calls")) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 5 {
+		if len(cells) != 4 {
 			continue
 		}
 
+		version := ""
+		if match := newCalls.FindStringSubmatch(cells[1]); match != nil {
+			version = match[1]
+		}
+
 		for _, call := range e2e.Submatches(listedCall, cells[2]) {
-			versions[call] = strings.TrimSpace(cells[3])
+			versions[call] = version
 		}
 	}
 	return versions
@@ -71,7 +78,8 @@ func TestManualListsTheSystemCallsOfANode(t *testing.T) {
 	listed := readListedCalls(t)
 	for _, call := range traced {
 		if _, isListed := listed[call]; !isListed {
-			t.Errorf("the node calls %s: add the call to %s with its version, and to %s and the changelog", call, callsPage, upgradeGuide)
+			t.Errorf("the node calls %s: add the call to %s in a row marked \"(new in VERSION)\", and to %s and the changelog",
+				call, callsPage, upgradeGuide)
 		}
 	}
 

@@ -13,8 +13,7 @@ import (
 const (
 	installPage    = "docs/start/install.md"
 	deployPage     = "docs/operate/deploy.md"
-	composePage    = "docs/operate/containers.md"
-	containersPage = "docs/operate/kubernetes.md"
+	containersPage = "docs/operate/containers.md"
 )
 
 // installCommands returns the commands that the manual's table gives for installing and removing

@@ -44,7 +44,7 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 		containers = append(containers, c)
 	}
 	dir := t.TempDir()
-	_, s := parseSection(t, composePage, "Docker Compose")
+	_, s := parseSection(t, containersPage, "Docker Compose")
 	runBash(t, dir, s.Script("mkdir deploy; docker() { :; }\n"))
 	checkContainerCluster(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
 }
@@ -60,7 +60,7 @@ func TestInstallComposeWithDocker(t *testing.T) {
 	dir, port := newGitRepo(t, "."), lab.AllocatePorts(t, 0, 10, 20)
 	prelude := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
 	t.Cleanup(func() { runBash(t, dir, prelude+"cd deploy; docker compose down --volumes --rmi all") })
-	_, s := parseSection(t, composePage, "Docker Compose")
+	_, s := parseSection(t, containersPage, "Docker Compose")
 	runBash(t, dir, s.Script(prelude+`make image ENGINE=docker
 		sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
 		for i in 0 10 20; do sed -i "s/:$((8098 + i)):/:$((port + i)):/" deploy/compose.yaml; done

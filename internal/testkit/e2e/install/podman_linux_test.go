@@ -15,7 +15,7 @@ func TestContainers(t *testing.T) {
 	t.Parallel()
 	host := newPodmanHost(t)
 	manual := func(heading string) e2e.Session {
-		_, s := parseSection(t, composePage, heading)
+		_, s := parseSection(t, containersPage, heading)
 		return s
 	}
 

@@ -58,7 +58,7 @@ func TestInstallKubernetesWithCertManager(t *testing.T) {
 // contain one of the given texts.
 func (k *fakeKubernetes) checkOperations(without ...string) {
 	t := k.t
-	k.runSession(k.manualSteps("Connect to the cluster"))
+	k.runSession(k.manualSteps("Connect to the pods"))
 	k.runCommand("cartwheel put carts anna milk")
 	first := k.pods[0]
 	k.runSession(slices.Concat(k.manualSteps("Replace a lost volume"), k.manualSteps("Scale up", without...)))

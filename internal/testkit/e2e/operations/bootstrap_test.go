@@ -9,15 +9,16 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
+const deployPage = "docs/operate/deploy.md"
+
 // TestBootstrapDocument starts the three nodes of the page on deployment, with local ports instead
 // of the documented addresses.
 func TestBootstrapDocument(t *testing.T) {
 	t.Parallel()
-	const page = "docs/operate/deploy.md"
-	section := strings.ReplaceAll(lab.ReadSection(t, page, "Start nodes without systemd"), "\\\n", "")
+	section := strings.ReplaceAll(lab.ReadSection(t, deployPage, "Start nodes without systemd"), "\\\n", "")
 	commands := regexp.MustCompile(`(?m)^(\w)\$ cartwheel (.*)$`).FindAllStringSubmatch(section, -1)
 	if len(commands) != 3 {
-		t.Fatalf("%s shows %d nodes", page, len(commands))
+		t.Fatalf("%s shows %d nodes", deployPage, len(commands))
 	}
 	var nodes []*e2e.Node
 	var replacements []string

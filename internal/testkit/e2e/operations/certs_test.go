@@ -6,7 +6,7 @@ import "testing"
 // output with the page.
 func TestCertificatesDocument(t *testing.T) {
 	t.Parallel()
-	for _, problem := range lab.RunSession(t, manualSteps(t, securityPage, "Add and renew certificates")) {
+	for _, problem := range lab.RunSession(t, manualSteps(t, securityPage, "Add certificates")) {
 		t.Errorf("%s, %s", securityPage, problem)
 	}
 }

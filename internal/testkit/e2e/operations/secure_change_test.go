@@ -58,9 +58,10 @@ func (a *application) newClient(retries int) *client.Client {
 	return c
 }
 
-// runSection runs the steps under a heading. Steps that call systemctl run under write load.
+// runSection runs the steps under a heading of the page on security. Steps that call systemctl
+// run under write load.
 func (a *application) runSection(heading string) {
-	for _, step := range a.sectionSteps(heading) {
+	for _, step := range a.sectionSteps(securityPage, heading) {
 		if strings.Contains(step.Commands, "systemctl") {
 			a.runStepUnderLoad(step)
 		} else {
@@ -189,8 +190,15 @@ func TestSecureRunningCluster(t *testing.T) {
 func TestSecureNewClusterAndRotation(t *testing.T) {
 	t.Parallel()
 	a := &application{deployment: newDeployment(t, "certs: /etc/cartwheel/certs")}
-	for _, step := range a.sectionSteps("Secure a new cluster") {
-		a.runStep(step)
+	createCertificates := a.sectionSteps(deployPage, "Start the systemd service")[0]
+	a.runStep(createCertificates)
+	// The rest of that section needs a real systemd, so the tests in e2e/install run it.
+	a.runStep(e2e.Step{Commands: "for n in a b c; do cp -R $n etc/$n/certs && ssh $n systemctl start cartwheel; done"})
+
+	for _, heading := range []string{"Connect to the cluster", "Give each application a token"} {
+		for _, step := range a.sectionSteps(deployPage, heading) {
+			a.runStep(step)
+		}
 	}
 	a.runStep(e2e.Step{Commands: "cartwheel status --check --watch && cp ca/ca.crt first.crt"})
 	for _, heading := range []string{"Renew a certificate", "Rotate the CA"} {

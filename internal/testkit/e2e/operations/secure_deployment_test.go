@@ -15,8 +15,8 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// deployment simulates the machines a, b and c of the page "Secure a cluster", and the shell of
-// their operator.
+// deployment simulates the machines a, b and c of the pages on deployment and security, and the
+// shell of their operator.
 type deployment struct {
 	t         *testing.T
 	dir       string // the operator's directory, in which etc/NAME is a machine's /etc/cartwheel
@@ -133,9 +133,8 @@ func (s *deployment) runShell(commands string) (string, error) {
 	return out.String(), err
 }
 
-// sectionSteps returns the commands under a heading of the page "Secure a cluster".
-func (s *deployment) sectionSteps(heading string) e2e.Session {
-	const page = "docs/operate/secure-cluster.md"
+// sectionSteps returns the commands under a heading of a page.
+func (s *deployment) sectionSteps(page, heading string) e2e.Session {
 	section := strings.ReplaceAll(lab.ReadSection(s.t, page, heading), "10.0.0.1:8098", s.nodes[0].HTTP)
 	steps, err := e2e.ParseConsole(section)
 	if err != nil || strings.Contains(section, "//10.") {
