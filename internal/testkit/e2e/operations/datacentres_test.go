@@ -100,7 +100,7 @@ func TestConvertClusterWithoutZones(t *testing.T) {
 	d.awaitHealthy()
 	d.expect("", "put b k v")
 	d.expect("", "put --type consistent b k linearizable")
-	d.run("docs/operate/replicas.md", "Raise or lower N")
+	d.run("docs/operate/membership.md", "Raise or lower N")
 	d.expectReplicas("b", 2)
 	d.run(dataCentresPage, "From a cluster without zones")
 	d.expectReplicas("b", 3)

@@ -42,7 +42,7 @@ func TestDropAndCleanUp(t *testing.T) {
 	n := startSingleNode(t)
 	runSection(t, n.Dev, "docs/develop/drops.md", "Drop a bucket", "")
 	n.expectCommand("put uploads fresh v --ttl 1h", 0)
-	runSection(t, n.Dev, "docs/operate/full-disks.md", "Free expired values", "")
+	runSection(t, n.Dev, "docs/operate/disks.md", "Free expired values", "")
 	n.expectCommand("get uploads fresh", 0)
 	n.expectCommand("put mine k v", 0)
 	n.expectCommand("bucket drop mine", 2, "add --yes")

@@ -7,6 +7,6 @@ func TestScrubAndTombstonesDocument(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	runSection(t, d, "docs/operate/disk-failures.md", "Scrub", "")
-	runSectionRetryingLast(t, d, "docs/operate/tombstones.md", "Check tombstone reaping")
+	runSection(t, d, "docs/operate/disks.md", "Scrub", "")
+	runSectionRetryingLast(t, d, "docs/operate/disks.md", "Check tombstone reaping")
 }
