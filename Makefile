@@ -52,7 +52,7 @@ test-long: $(if $(ONLY),,check) ## run every check that a release must pass, for
 	@.ci/long $(ONLY)
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/long plain
-mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; docs/internals/mutants.md has the options
+mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; internal/devtools/mutate/README.md has the options
 	@CGO_ENABLED=0 GOGC=400 go run $(RELEASE_FLAGS) ./internal/devtools/mutate -tests '$(TESTS)' -run '$(or $(value RUN),.)' \
 		$(if $(BUDGET),-budget $(BUDGET)) $(if $(LONG),-long) $(if $(AGAIN),-again) $(FILES)
 test-patches: ## check that the test of each Badger patch fails without that patch

@@ -14,7 +14,9 @@ CHECK_GO = packaging/check-go.sh "$$(go env GOVERSION)"
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
 MANUAL := README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml httpapi/openapi-v1.yaml \
-	$(sort $(patsubst ../../%,%,$(shell grep -rhoE '\.\./\.\./[a-z/]+/doc\.go' docs))) \
+	.ci/RELEASES.md internal/devtools/mutate/README.md internal/testkit/README.md internal/testkit/sim/README.md \
+	$(sort internal/testkit/sim/doc.go internal/testkit/testdisk/doc.go \
+		$(patsubst ../../%,%,$(shell grep -rhoE '\.\./\.\./[a-z/]+/doc\.go' docs))) \
 	clients/python/README.md clients/js/README.md clients/js/src/api.d.ts \
 	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/kubernetes/cert-manager/*.yaml \
 		deploy/prometheus/*.y*ml deploy/grafana/*.json) \

@@ -46,7 +46,7 @@ func newBuiltTree(t *testing.T) string {
 	e2e.RequireTools(t, "make")
 	dir := t.TempDir()
 	runBash(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
-		(cd "$REPO"; tar -cf - clients httpapi/*.yaml */doc.go $(find internal -name doc.go)) | tar -xof -
+		(cd "$REPO"; tar -cf - clients httpapi/*.yaml */doc.go $(find internal -name doc.go -o -name README.md)) | tar -xof -
 		mkdir bin; cp "$1" bin; echo licences >bin/THIRD-PARTY-LICENSES.txt`, lab.Binary)
 	return dir
 }

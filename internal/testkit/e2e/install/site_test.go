@@ -31,7 +31,9 @@ func TestSite(t *testing.T) {
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("found no pages: %v", err)
 		}
-		for _, page := range append(pages, "README.md", "docs/README.md") {
+		pages = append(pages, "README.md", "docs/README.md", ".ci/RELEASES.md",
+			"internal/devtools/mutate/README.md", "internal/testkit/README.md", "internal/testkit/sim/README.md")
+		for _, page := range pages {
 			expectWorkingLinks(t, os.DirFS(site), strings.TrimSuffix(page, ".md")+".html")
 		}
 	})
@@ -49,7 +51,7 @@ func TestSite(t *testing.T) {
 	t.Run("search works offline", func(t *testing.T) {
 		b := browser.Open(t)
 		b.Navigate("file://"+site+"/index.html?search=tombstone", "main")
-		b.WaitUntil("the search has a result", `!!document.querySelector('a[href*="tombstones.html?highlight"]')`, e2e.ShortTimeout)
+		b.WaitUntil("the search has a result", `!!document.querySelector('a[href*="disks.html?highlight"]')`, e2e.ShortTimeout)
 		_, requests := b.DrainEvents()
 		for _, request := range requests {
 			if !strings.Contains(request, "file://") && !strings.Contains(request, "data:") {
