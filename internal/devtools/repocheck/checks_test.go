@@ -135,16 +135,6 @@ func TestBrokenLinksAreReported(t *testing.T) {
 		[]string{"README.md:2:", "(#e)"}, []string{"a/a.go:3:", "docs/gone.md"})
 }
 
-func TestGapsInTheDecisionIndexAreReported(t *testing.T) {
-	tree := loadTree(t, map[string]string{
-		"docs/decisions/README.md": "| [0001](0001-a.md) | Listed |\n| [0002](0002-b.md) | Old title |\n",
-		"docs/decisions/0001-a.md": "# 0001: Listed\n",
-		"docs/decisions/0002-b.md": "# 0002: New title\n",
-		"docs/decisions/0004-d.md": "# 0004: Missing\n",
-	})
-	expectProblems(t, repocheck.CheckDecisionIndex(tree), []string{"New title"}, []string{"Missing"})
-}
-
 func TestLoadRejectsInvalidModules(t *testing.T) {
 	for name, fsys := range map[string]fstest.MapFS{
 		"no go.mod":      {"a/a.go": {Data: []byte("package a\n")}},

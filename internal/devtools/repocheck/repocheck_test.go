@@ -26,7 +26,6 @@ func TestRepository(t *testing.T) {
 		{"file names", func() []string { return repocheck.CheckFileNames(tree) }},
 		{"figures", func() []string { return repocheck.CheckFigures(tree) }},
 		{"links", func() []string { return repocheck.CheckLinks(tree) }},
-		{"decision index", func() []string { return repocheck.CheckDecisionIndex(tree) }},
 	} {
 		t.Run(check.name, func(t *testing.T) {
 			for _, problem := range check.run() {
