@@ -38,7 +38,7 @@ func TestEachPatchHasAReasonATestAndDocumentation(t *testing.T) {
 	for _, path := range paths {
 		tests.WriteString(readFile(t, path))
 	}
-	manual, names := readFile(t, "../../../docs/internals/badger-patches.md"), map[string]bool{}
+	manual, names := readFile(t, "../../../docs/design/badger-patches.md"), map[string]bool{}
 	for _, p := range patches {
 		needsLater := slices.ContainsFunc(p.needs, func(name string) bool { return !names[name] })
 		if p.name == "" || names[p.name] || p.reason == "" || len(p.tests) == 0 || needsLater {
