@@ -6,7 +6,7 @@ import (
 )
 
 // This file decides when a request is late, when an endpoint is slow, and whether the client can afford an extra request.
-// It does no I/O. The Python and JavaScript packages have the same rules, which docs/internals/failover.md describes.
+// It does no I/O. The Python and JavaScript packages have the same rules, which docs/develop/clients.md#failover describes.
 
 const (
 	// maxMeasuredBytes is the largest body of a measured request or response. Larger ones are slow by nature.

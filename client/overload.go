@@ -12,7 +12,7 @@ import (
 // This file decides where and when a call continues after a refusal, which is a 503 with the code
 // "overloaded". The cause may be one key or one kind of request, so calls that have not been refused
 // ignore all of this. The Python and JavaScript packages have the same rules, which
-// docs/internals/failover.md describes.
+// docs/develop/retries.md describes.
 
 const (
 	// headerRefused marks a request that the node has not started.

@@ -8,7 +8,7 @@ import (
 
 // This file keeps calls away from an unresponsive endpoint while another endpoint responds, and has
 // probes find out when the endpoint returns. The Python and JavaScript packages have the same
-// rules, which docs/internals/failover.md describes.
+// rules, which docs/develop/clients.md#failover describes.
 
 // responds reports whether a call can expect a response, which may be an error status.
 func (s endpointState) responds() bool { return !s.unresponsive && !s.isUnreachable }

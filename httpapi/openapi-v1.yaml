@@ -325,7 +325,7 @@ paths:
       description: |
         The response stays open, and has an event for each key that changes. Cursors between the events let a client
         continue at any node. The status is 409 if the feed is off, and 410 if changes after the cursor may be missing.
-        docs/reference/changes.md has the rules.
+        docs/develop/change-feed.md has the rules.
       operationId: watch
       parameters:
         - description: '`now` for the changes from now on, `all` for every key that has a value and then the changes, or a cursor.'

@@ -37,7 +37,7 @@ info:
     In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
     version. Conditional headers and the context are then an atomic compare-and-set on that version, and quorum parameters
     have no effect. In any other bucket, two concurrent writes can both pass a condition.
-    docs/reference/linearizable-keys.md has the rules.
+    docs/develop/linearizable.md has the rules.
 
     Object metadata is sent in headers whose names the client chooses: `X-Riak-Meta-NAME` (returned in lower case),
     `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. A HEAD request returns the same headers as GET.
@@ -875,7 +875,7 @@ paths:
       description: |
         The response stays open, and has an event for each key that changes. Cursors between the events let a client
         continue at any node. The status is 409 if the feed is off, and 410 if changes after the cursor may be missing.
-        docs/reference/changes.md has the rules.
+        docs/develop/change-feed.md has the rules.
       parameters: &watch
         - {name: since, in: query, description: "`now` for the changes from now on, `all` for every key that has a value and then the changes, or a cursor.", schema: {type: string, minLength: 1, default: now}}
         - {name: prefix, in: query, description: Send events only for keys that start with this prefix., schema: {type: string}}

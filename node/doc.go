@@ -3,7 +3,7 @@
 // simulation uses the same code with an in-memory network.
 //
 // The supported way to run a node is the cartwheel binary. A program that embeds a node gets the
-// unpatched Badger, unless it is built with Cartwheel's patches. docs/internals/badger-patches.md
+// unpatched Badger, unless it is built with Cartwheel's patches. docs/design/badger-patches.md
 // says what that changes.
 //
 // Start reading at node.go, where [Node] lists the components and [New] creates them in order.

@@ -7,7 +7,7 @@ import (
 
 // Each fixed time in this package is what a node on the same network may need. A distant node also
 // gets the round trips that the step takes. Otherwise a fallback node that has nothing would vote in
-// place of a healthy owner. See docs/decisions/0056.
+// place of a healthy owner. See docs/design/overload.md#distance.
 //
 // The round trip also follows each sign of life, because a large message travels in several flights.
 

@@ -17,7 +17,7 @@
 // Each request has a core, which is a state machine that makes the decisions, and a shell, which holds
 // the lock and the timer and calls the replicas (shell.go). A core sends nothing and takes the time
 // as an argument. It also looks at the peers' latencies, round trips, [PeerHealth] and
-// [TransferProgress]. docs/internals/request-path.md lists all mechanisms that judge a peer.
+// [TransferProgress]. docs/design/overload.md#how-a-node-judges-its-peers lists all mechanisms that judge a peer.
 //
 //	request         shell        core
 //	put             put.go       put_core.go, put_slot.go, put_local_hint.go

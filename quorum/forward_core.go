@@ -26,7 +26,7 @@ const minStallForLargeHedge = 250 * time.Millisecond
 
 // forwardCore is the state machine that decides to which node a put is forwarded, and when to try
 // the next one. Like [putCore], it has no lock, clock or goroutine. Two rules keep a put from
-// taking effect twice (docs/decisions/0054):
+// taking effect twice (docs/design/causality.md#repeats-of-forwarded-writes):
 //
 //   - A candidate gets the put only if it has just been heard, and is otherwise pinged first. A node
 //     that has already failed therefore cannot have stored the put.

@@ -11,7 +11,7 @@ import (
 )
 
 // A repeat is stored only if a read of a majority of the owners has found the write, or has proved that their replicas
-// do not include it. The proof needs PutRequest.Since. See docs/decisions/0065.
+// do not include it. The proof needs PutRequest.Since. See docs/design/causality.md#retries.
 
 const (
 	// A replica has a short gap in its memory whenever one message overtakes another, so a repeat reads more than once.

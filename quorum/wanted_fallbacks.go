@@ -18,7 +18,7 @@ import (
 //  1. n1 cannot reach n2, so it stores a hint on its neighbour n4. With n1 itself, that meets W=2.
 //  2. The write is still on its way to the distant n3, and a read of n2 and n3 misses it.
 //
-// With this rule, n1 waits for n3. If its timeout ends that wait, the request fails. See docs/decisions/0060.
+// With this rule, n1 waits for n3. If its timeout ends that wait, the request fails. See docs/design/quorums.md#outvoted-owners.
 
 const (
 	// ownerPatience is how long an owner may stay silent beyond Config.HintAfter and its round trip.

@@ -23,7 +23,7 @@ const hungCloseWait = 5 * time.Second
 //	a blob file cannot be opened              its reader (see blob.ErrInaccessible)
 //	the directory is gone or inaccessible     each measurement of the free space
 //
-// A full disk (space.go) and a hang (hang.go) are not failures. docs/decisions/0007 explains why a
+// A full disk (space.go) and a hang (hang.go) are not failures. docs/design/storage.md#disk-faults explains why a
 // failure lasts until a restart.
 func (s *Store) markFailed(cause error) {
 	// The error says nothing about reads, because an unpatched Badger can halt after the first failure.

@@ -50,7 +50,7 @@ func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
 	}
 }
 
-// BenchmarkPatches has the workloads on which docs/internals/badger-patches.md measures the speedups. Values have 1 KiB.
+// BenchmarkPatches has the workloads on which docs/design/badger-patches.md measures the speedups. Values have 1 KiB.
 func BenchmarkPatches(b *testing.B) {
 	const keys, valueBytes = 10_000, 1 << 10
 	random := rand.New(rand.NewPCG(1, 2))

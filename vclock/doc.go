@@ -42,7 +42,7 @@
 // was lost and fetched from another replica, also retires the actor: the run differs, the record
 // has no actor, or [Record.Merge] has cleared it. Each new run of a coordinator costs one clock
 // entry per key. After a clean shutdown, one later process may therefore take over the run with
-// [ContinueActors] (docs/decisions/0001).
+// [ContinueActors] (docs/design/causality.md#actor-ids).
 //
 // Actor entries are never pruned by size or age. An entry may be forgotten only when no replica can
 // still send the replaced values that it covers.

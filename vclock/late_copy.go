@@ -13,7 +13,7 @@ import "slices"
 // n2 still remembers B1 outside the object, so it can leave A1 out of the merge. The merged clock
 // covers A1, so every other replica then drops A1 too, whatever it remembers.
 //
-// See docs/decisions/0021 for the histories that a wider rule would get wrong.
+// See docs/design/causality.md#other-ways-to-merge-two-copies for the histories that a wider rule would get wrong.
 
 // Recall returns the time of a copy of the sibling's write that a replica has seen being replaced.
 // The replica's object must cover the dot of that copy. The result is 0 if it knows no such copy.

@@ -14,7 +14,7 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 // result may share memory with both arguments.
 //
 // Associativity has one exception. If a request was replaced and its marker is missing, the order
-// of the merges decides whether a copy of that request under another dot stays (decision 0021).
+// of the merges decides whether a copy of that request under another dot stays (docs/design/causality.md#other-ways-to-merge-two-copies).
 //
 // A sibling of a is treated as follows:
 //

@@ -5,7 +5,7 @@ package vclock
 //
 // A replica that has seen those dots has also seen everything that they replaced, so the short context
 // has the effect of the full context there. Any other replica must first merge an object that has the
-// dots, or it would keep values that the client knows to be replaced. See docs/decisions/0001.
+// dots, or it would keep values that the client knows to be replaced. See docs/design/causality.md#short-contexts.
 
 const (
 	// formatShortContext is the first byte of a decoded short context.

@@ -40,7 +40,7 @@ func main() {
 
 // letPageFaultsEnd turns off the signal by which Go preempts a goroutine between function calls.
 // Linux restarts a page fault whenever a signal is pending, and Go signals a waiting thread every few
-// milliseconds, so a fault whose read fails slowly would repeat forever (docs/decisions/0062).
+// milliseconds, so a fault whose read fails slowly would repeat forever (docs/design/storage.md#disk-reads).
 func letPageFaultsEnd() {
 	if runtime.GOOS == "linux" {
 		signal.Ignore(syscall.SIGURG)

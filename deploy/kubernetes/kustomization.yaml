@@ -1,4 +1,4 @@
-# Runs three nodes with TLS and tokens. See docs/operate/kubernetes.md to create the secrets.
+# Runs three nodes with TLS and tokens. See docs/operate/containers.md#kubernetes to create the secrets.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [peers.yaml, service.yaml, statefulset.yaml, budget.yaml]

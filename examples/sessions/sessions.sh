@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Keeps a visitor's preferences in a session, and changes them from two tabs at once. The script
 # announces each step, and exits with status 1 at the first unexpected response. Logins need
-# linearizable keys instead (docs/develop/web-sessions.md).
+# linearizable keys instead (docs/develop/data-modelling.md#login-sessions).
 #
 #   ./sessions.sh
 #

@@ -67,7 +67,7 @@ func newRootCmd(version string) *cobra.Command {
 reads and writes data, and manages a cluster. To start a local cluster, run "cartwheel dev".
 
 Help texts refer to the manual in docs/, which is installed in share/doc/cartwheel. For all commands
-and flags, see docs/reference/commands.md. For exit codes, see docs/reference/exit-codes.md.`,
+and flags, see docs/reference/commands.md. For exit codes, see docs/reference/errors-and-limits.md#exit-codes.`,
 		SilenceErrors: true, // exit.Report prints the error
 		SilenceUsage:  true,
 		Args:          cmdutil.NoUnknownCommand,

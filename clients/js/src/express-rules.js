@@ -1,5 +1,5 @@
 // The rules that combine a request's web session with the stored session. This module does no I/O.
-// docs/develop/web-sessions.md states the rule by which a save stores fields and keeps a logout.
+// README.md states the rule by which a save stores fields and keeps a logout.
 
 import { builtInType } from "./encoding.js";
 

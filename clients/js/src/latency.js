@@ -1,5 +1,5 @@
 // The rules for late requests and for the budget of extra requests. This module does no I/O. The Go and Python clients have the
-// same rules, which docs/internals/failover.md describes.
+// same rules, which docs/develop/clients.md#failover describes.
 
 /** A larger request or response is slow by nature. */
 export const MAX_MEASURED_BYTES = 64 * 1024;

@@ -9,7 +9,7 @@ import (
 )
 
 // A plan cannot measure a copy that has not begun, so it assumes a small machine with a standard cloud
-// disk. These figures are about half of the rates in docs/measure/scale.md, to allow for slower machines.
+// disk. These figures are about half of the rates in docs/measure/results.md, to allow for slower machines.
 const (
 	typicalBytesPerSecond   = 50 << 20
 	typicalObjectsPerSecond = 130_000

@@ -33,7 +33,7 @@ func (d *drop) shortfall() string {
 	}
 	if d.keptFutureKeys.Load() {
 		sentences = append(sentences, "Some keys were kept because their timestamps lie in the future, so a clock is or was wrong; "+
-			"see docs/operate/clocks.md.")
+			"see docs/operate/restarts.md#wrong-clocks.")
 	}
 	if d.freeErr != nil {
 		sentences = append(sentences, "Some expired values may still take disk space ("+web.OneLine(d.freeErr)+"); repeat the drop to free them.")

@@ -62,7 +62,7 @@ func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 			state.State = "unknown"
 		}
 		if len(s.Paused) > 0 {
-			c.Warn(fmt.Sprintf("The build of the index %s waits for disk space on %+.200q. Enlarge the disks, or see docs/operate/full-disks.md.",
+			c.Warn(fmt.Sprintf("The build of the index %s waits for disk space on %+.200q. Enlarge the disks, or see docs/operate/disks.md#full-disks.",
 				s.Field, strings.Join(s.Paused, ", ")))
 		}
 		states[s.Field] = state

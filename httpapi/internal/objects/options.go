@@ -45,7 +45,7 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 }
 
 // resolveDeleteOptions is like resolveOptions, but sets both R and W from rw unless the request has
-// r or w. Unless rw is set explicitly, the delete also needs the bucket's r and w. See docs/decisions/0057.
+// r or w. Unless rw is set explicitly, the delete also needs the bucket's r and w. See docs/design/quorums.md#deletes.
 func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	o := resolveOptions(p, b, timeout, maxTimeout)
 	if !p.r.Set && !p.w.Set {

@@ -1,6 +1,6 @@
 // Package sender tells the code that stores a write whether anybody still waits for its result. A program that has timed out
 // may already have written the key again, so a node drops a write if it sees that the sender has left. This is a protection and
-// no guarantee. See docs/decisions/0051.
+// no guarantee. See docs/design/causality.md#abandoned-writes.
 package sender
 
 import (
@@ -42,7 +42,7 @@ type Delay struct {
 	MayBeLate bool
 }
 
-// LateAfter is the wait that counts like a pause of the node. See docs/decisions/0047.
+// LateAfter is the wait that counts like a pause of the node. See docs/design/causality.md#late-attempts.
 const LateAfter = 500 * time.Millisecond
 
 type delayKey struct{}

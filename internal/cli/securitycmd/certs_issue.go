@@ -120,7 +120,7 @@ shows that all nodes have loaded the new files.
   3. Run "certs authority retire", and copy ca/ca.crt again.
      Certificates from the old CA are now rejected.
 
-See docs/operate/secure-cluster.md.`)
+See docs/operate/security.md.`)
 	step := func(name, short string, do func(*certs.Tree) error, done string) {
 		sub := &cobra.Command{Use: name, Short: short, Example: "  cartwheel certs authority " + name, Args: cmdutil.RangeArgs(0, 0)}
 		dir := addDirFlag(sub)

@@ -2,7 +2,7 @@
 //
 // A node reads the wall clocks of the other members, and carries their median forward with its
 // monotonic clock. Reading the time therefore needs no message, and a step of the local wall clock
-// does not affect it. See docs/decisions/0061.
+// does not affect it. See docs/design/membership.md#the-majoritys-time.
 //
 // rules.go has the decisions, poll.go collects their input, and clock.go applies their result.
 package clocks
@@ -26,7 +26,7 @@ const (
 
 // ErrUnconfirmed is the reason why a node refuses a request whose result depends on the time.
 var ErrUnconfirmed = errors.New("the request depends on the time, and the other members have not confirmed this node's clock; " +
-	"use another node, or start the other members and synchronize their clocks (docs/concepts/availability.md)")
+	"use another node, or start the other members and synchronize their clocks (docs/concepts/guarantees.md#requests-that-depend-on-the-time)")
 
 // Config connects a [Clock] to the node. All fields except Wall are required.
 type Config struct {

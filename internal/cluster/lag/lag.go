@@ -1,5 +1,5 @@
 // Package lag finds the owner of a key that has recently been much slower than the other owners, so that a request which
-// depends on a single owner can choose another one. See docs/decisions/0047.
+// depends on a single owner can choose another one. See docs/design/overload.md#slow-owners.
 //
 // A [Meter] measures one member, [Members] compares the owners, and a [Budget] limits second attempts. The results affect
 // only latency: any owner may coordinate any request.

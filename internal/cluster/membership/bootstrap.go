@@ -138,7 +138,7 @@ func loadFile[T any](s Store, name, description string, decode func([]byte) (T, 
 	v, err := decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("read the %s from the data directory: %w; if %s is corrupt, move it out of the data directory "+
-			"(docs/reference/data-directory.md describes the effect for each file)", description, err, name)
+			"(docs/operate/disks.md#the-data-directory describes the effect for each file)", description, err, name)
 	}
 	return &v, nil
 }

@@ -7,7 +7,7 @@ import (
 
 // The usual round trip of a link is the duration of its fastest recent call. A busy peer, a slow
 // disk or a pause can only make a call longer, so one undisturbed call reveals the distance.
-// See docs/decisions/0056.
+// See docs/design/overload.md#distance.
 
 const (
 	// A period starts with a sample, and includes all samples of the next roundTripPeriod. The

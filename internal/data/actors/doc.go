@@ -9,7 +9,7 @@
 //  4. That process continues the actors if the store is intact and unchanged, nothing is recovering,
 //     and the keeper redeems the token, which the keeper does only once.
 //
-// The proof is in docs/decisions/0001, and model_test.go checks the rule exhaustively.
+// The proof is in docs/design/causality.md#actor-ids, and model_test.go checks the rule exhaustively.
 //
 //	decide.go    the ticket and the rule
 //	service.go   the steps at a start and at a shutdown

@@ -1,5 +1,5 @@
 // Package ageing recognizes the data types that are approaching a limit, which long-lived keys do because every new actor of an
-// owner makes them larger (docs/decisions/0001). [Of] is the rule, and a [Tracker] remembers the keys for "doctor".
+// owner makes them larger (docs/design/causality.md#actor-ids). [Of] is the rule, and a [Tracker] remembers the keys for "doctor".
 package ageing
 
 import (
@@ -46,9 +46,9 @@ func Of(o vclock.Object, dataTypeLimit int64) Symptom {
 func (s Symptom) Warning() string {
 	switch s {
 	case LongContext:
-		return "This key's context is becoming too long for HTTP headers; move the value to a new key (docs/develop/long-lived-keys.md)."
+		return "This key's context is becoming too long for HTTP headers; move the value to a new key (docs/develop/data-types.md#long-lived-keys)."
 	case LargeDataType:
-		return "This value has reached half of its size limit; split it, or move it to a new key (docs/develop/long-lived-keys.md)."
+		return "This value has reached half of its size limit; split it, or move it to a new key (docs/develop/data-types.md#long-lived-keys)."
 	}
 	return ""
 }

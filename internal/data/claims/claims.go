@@ -2,7 +2,7 @@
 //
 // Before an attempt with such an id may write, it stores a claim on a majority of replicas, and reads the claims of earlier
 // attempts. The earliest claim says how far back another attempt can lie, so the rules for timed ids apply from then on.
-// See docs/decisions/0065.
+// See docs/design/causality.md#retries.
 //
 // The claims of one write are the siblings of an ordinary expiring key, in a bucket type that clients cannot name.
 // Replication, repair, membership changes and reaping therefore need no rules for them.

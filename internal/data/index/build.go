@@ -121,7 +121,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definiti
 		switch err := s.writeStep(ctx, &step, from); {
 		case errors.Is(err, storage.ErrPaused):
 			if paused = append(paused, d.id); !s.isPaused(d.id) {
-				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, or see docs/operate/full-disks.md",
+				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, or see docs/operate/disks.md#full-disks",
 					"type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 			}
 			continue

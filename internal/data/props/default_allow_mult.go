@@ -17,7 +17,7 @@ import (
 //   - Each later round needs the same setting on all members, so a single member changes nothing.
 //
 // Each value has a register whose time is the last round that chose that value. Like a flag, the register has no content,
-// so every release replicates it and includes it in backups. See docs/decisions/0006.
+// so every release replicates it and includes it in backups. See docs/design/membership.md#bucket-properties.
 
 const (
 	allowMultName = "allow_mult"

@@ -8,7 +8,7 @@
 // cache. With -without NAME, the command leaves out one patch, so that you can test or measure its
 // effect.
 //
-// docs/internals/badger-patches.md describes the patches, and docs/decisions/0022 explains why they
+// docs/design/badger-patches.md describes the patches, and docs/design/badger-patches.md#why-there-are-two-builds explains why they
 // are applied this way.
 package main
 

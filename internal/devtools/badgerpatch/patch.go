@@ -34,7 +34,7 @@ func (db *DB) IsClosed() bool {
 func patchesWithout(name string) ([]patch, error) {
 	kept := slices.DeleteFunc(slices.Clone(patches), func(p patch) bool { return p.name == name || slices.Contains(p.needs, name) })
 	if len(kept) == len(patches) {
-		return nil, fmt.Errorf("there is no patch named %q; docs/internals/badger-patches.md lists the names", name)
+		return nil, fmt.Errorf("there is no patch named %q; docs/design/badger-patches.md lists the names", name)
 	}
 	return kept, nil
 }

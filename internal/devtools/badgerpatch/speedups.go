@@ -1,6 +1,6 @@
 package main
 
-// speedups save work and change no result. docs/internals/badger-patches.md records the measured gain of each.
+// speedups save work and change no result. docs/design/badger-patches.md records the measured gain of each.
 var speedups = []patch{
 	{
 		name:   "skip-older-tables",

@@ -18,7 +18,7 @@
 // A round ends with writes of large values.
 //
 // With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
-// docs/measure/failures.md describes the method. Start reading at failure.go.
+// docs/measure/results.md#latency-while-a-server-fails describes the method. Start reading at failure.go.
 // With --changing-load, a burst of writes and a period of reads precede each row, which then shows
 // whether a store still acts on delays that have ended.
 //

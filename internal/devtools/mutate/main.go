@@ -1,5 +1,5 @@
 // Command mutate plants one small bug at a time in the named files, and lists the bugs that no test
-// notices. "make mutate" runs it, and docs/internals/mutants.md describes its use.
+// notices. "make mutate" runs it, and internal/devtools/mutate/README.md describes its use.
 //
 // Compiling a package takes far longer than the tests that reach one line. The command therefore
 // compiles all mutants into one test binary, from copies of the files, and selects a mutant with an

@@ -37,7 +37,7 @@ func flagOrWarning(dir string, list []edit, buildFlags []string, warnings io.Wri
 	if err != nil {
 		fmt.Fprintf(warnings, "simruntime: %v\n", err)
 		fmt.Fprintln(warnings, "The simulation runs with Go's own scheduler, and is not repeatable. "+
-			"See docs/internals/simulation.md#repeatable-histories.")
+			"See internal/testkit/sim/README.md#repeatable-histories.")
 		return ""
 	}
 	return flag

@@ -156,7 +156,7 @@ func (s *state) encodeWithinLimit(limit int64, sizeBefore int) ([]byte, error) {
 	}
 	return nil, newError(ErrTooLarge, "the %s would take at least %d bytes, which exceeds the limit of %d; nothing was changed; "+
 		"split the value, or move it to a new key if restarts, network partitions, membership changes or lost replicas "+
-		"have enlarged its counters (docs/develop/long-lived-keys.md)", s.typ, size, limit)
+		"have enlarged its counters (docs/develop/data-types.md#long-lived-keys)", s.typ, size, limit)
 }
 
 // withoutCoveredForeign returns o without the siblings that are not states of the update's type, as far as the delete u

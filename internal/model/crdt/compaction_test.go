@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// This test shows why no command compacts a map by removing its counters and adding their values again (decision 0001).
+// This test shows why no command compacts a map by removing its counters and adding their values again
+// (docs/design/causality.md#other-ways-to-keep-keys-small).
 
 func compactTo(value int) string {
 	return fmt.Sprintf(`{"remove":["n_counter"],"update":{"n_counter":%d}}`, value)

@@ -20,7 +20,7 @@ const (
 	maxSavedCandidateBytes = 4 << 20
 )
 
-// candidates lists the records of one partition that are due first (docs/decisions/0049).
+// candidates lists the records of one partition that are due first (docs/design/deletion.md#finding-the-records-that-are-due).
 //
 // Each reapable record is either listed or covered by unlisted, with times that are no later than
 // its own. A listed record may have changed or may be gone, so the reaper reads it before it decides.

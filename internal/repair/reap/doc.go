@@ -4,7 +4,7 @@
 // A tombstone keeps an older copy of a value from being resurrected. It is therefore removed only
 // with proof that no such copy exists: not on an owner, in a hint, in a misplaced record, in the
 // memory of a request, or in a socket buffer. The proof does not depend on clocks.
-// docs/decisions/0029 gives the reasons.
+// docs/design/deletion.md#reaping-rounds gives the reasons.
 //
 // # Reaping rounds
 //

@@ -1,5 +1,5 @@
 // Package restart ends a node whose store has failed, so that its supervisor starts the node again. Only a new process can
-// write to a failed store (docs/decisions/0007).
+// write to a failed store (docs/design/storage.md#disk-faults).
 package restart
 
 import (

@@ -1,7 +1,7 @@
 // Package admission decides when a client's request may start. It keeps this law: a node starts
 // only as much work as it can finish, lets a burst wait, and refuses a lasting excess early. When
 // the excess ends, the refusals end. A limit that does not lower the latency is lifted, so slowness
-// alone is no overload. docs/decisions/0059 gives the reasons, and RULES.md lists the rules.
+// alone is no overload. docs/design/overload.md#admission-control gives the reasons, and RULES.md lists the rules.
 //
 // Each [Kind] of request has a lane. A request passes the gate of its key, if it has a key, and
 // then the gate of its lane. A gate is a number of slots with a queue in front of them:

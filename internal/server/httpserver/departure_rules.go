@@ -13,7 +13,7 @@ import "time"
 //	3000 ms   the write is stored                 3000 ms   the write is refused
 //
 // This is a protection and no guarantee. A close may not arrive at all, and a timeout below maxPromptClose looks like the
-// left column. See docs/decisions/0051.
+// left column. See docs/design/causality.md#abandoned-writes.
 
 const (
 	// maxPromptClose is how soon after a request a close still belongs to that request.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file refuses a change whose client has stopped waiting, because that client may already have made a later change at
-// another node. See docs/decisions/0051.
+// another node. See docs/design/causality.md#abandoned-writes.
 
 // maxBodyBeforeCheck is the size up to which the router reads a body before it checks the sender.
 const maxBodyBeforeCheck = 4 << 10

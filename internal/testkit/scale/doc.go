@@ -1,6 +1,6 @@
 // Package scale measures how the costs of a cluster grow with its number of nodes. It runs complete nodes with their
 // default intervals in one process, on an in-memory network and with virtual time. The results are in
-// docs/measure/scale.md.
+// docs/measure/results.md.
 //
 //	CARTWHEEL_SCALE_NODES=10,50 go test ./internal/testkit/scale -run TestMeasure -v -timeout 1h
 //

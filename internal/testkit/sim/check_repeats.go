@@ -15,7 +15,7 @@ import (
 //
 //  1. A repeat gets a dot only after its node has read a majority of the owners, none of which had the write. This rule has no
 //     exception, and applies even if no client notices the second dot.
-//  2. A key ends with the right value. The only exception is the unavoidable one of docs/decisions/0065, and the replica calls
+//  2. A key ends with the right value. The only exception is the unavoidable one of docs/design/causality.md#cases-that-remain, and the replica calls
 //     must show all of its conditions (see isBuriedDuplicate).
 //
 // The checker takes neither the status of a repeat nor an owner's ignorance on a node's word. It derives both from the calls.

@@ -16,7 +16,7 @@ import (
 
 // restoreOldSnapshot takes a snapshot of a random node's data directory, and restores it some
 // seconds later without informing the node. It restores the whole directory, or only the metadata
-// files, as docs/operate/disk-failures.md advises. In a history with membership changes, it
+// files, as docs/operate/disks.md advises. In a history with membership changes, it
 // restores only the objects. In a reaping history, it sometimes runs the snapshot as a clone
 // instead.
 //

@@ -1,6 +1,6 @@
 // Package sizebench measures how costs grow with the amount of data and with the number of nodes. Its benchmarks start
 // real processes on Linux, ignore b.N, and print each result as soon as it is known. Their default sizes only show that
-// they work. docs/measure/scale.md has the results. The comparison with etcd uses the exported functions.
+// they work. docs/measure/results.md has the results. The comparison with etcd uses the exported functions.
 //
 // Run a benchmark as root, with the GOFLAGS that .ci/goflags prints, and with TMPDIR on the disk to measure:
 //

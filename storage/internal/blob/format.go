@@ -12,7 +12,7 @@ import (
 )
 
 // A large local record is stored in a blob file of its own, and the database holds only a reference to that file. The
-// record is then written once, instead of to the log, to a table, and again in every compaction (docs/decisions/0042).
+// record is then written once, instead of to the log, to a table, and again in every compaction (docs/design/storage.md#blob-files).
 //
 // The reference and the content of the file are both sealed like any database value, under the record's key:
 //

@@ -13,7 +13,7 @@
 // The garbage collector also waits for a thread in a page fault, and stops all goroutines meanwhile.
 // A reader must therefore not touch a page whose load has failed, and asks package sector instead.
 // Only a page that is evicted just after its check still causes a page fault. On systems other than
-// Linux, all pages count as being in memory. Decision 0062 compares the alternatives.
+// Linux, all pages count as being in memory. docs/design/storage.md#why-not compares the alternatives.
 //
 //	disk.go          the limit on the reads in flight
 //	mapping.go       the pages that are in memory

@@ -1,5 +1,5 @@
 // Package engine is the store's database: a sorted map of bytes with one writer ([Batch]) and many readers ([Snapshot]). It
-// hides Badger, and it alone chooses between the patches and the guards (docs/internals/badger-patches.md).
+// hides Badger, and it alone chooses between the patches and the guards (docs/design/badger-patches.md).
 package engine
 
 import (

@@ -15,7 +15,7 @@ import (
 	"cartwheel/storage/internal/salvage"
 )
 
-// An ingestion writes entries straight into the last level (docs/decisions/0063). The entries get the
+// An ingestion writes entries straight into the last level (docs/design/repair.md#copying-a-partition). The entries get the
 // highest version that is already in a table:
 //
 //   - With a higher version, the next start would take the logs for flushed, and delete them.

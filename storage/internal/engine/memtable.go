@@ -4,7 +4,7 @@ import "cartwheel/storage/internal/lsm"
 
 // Large memtables bring more data into each compaction of level 0, so the lower levels are rewritten less often. They change
 // nothing else: transactions, the lower levels and the free-space reserve follow Config.MemTableBytes. The engine can therefore
-// return to the normal size at any time, by flushing early (docs/decisions/0002).
+// return to the normal size at any time, by flushing early (docs/design/storage.md#group-commit).
 
 // roomInMemTables is the free space above the reserve that large memtables require, as a multiple of their size. It is over six
 // times a full level 0, so the large tables are compacted before the disk is full, even if several nodes share the disk.

@@ -14,7 +14,7 @@ import (
 // A write or a delete only adds an entry to Badger's memtable. The space of the old record is freed
 // when compactions have moved the new entry down to the old record's level. Badger compacts only
 // levels that are full. The store therefore counts the bytes that it has replaced, and runs a round
-// of manual compactions when the counts are high (docs/decisions/0027).
+// of manual compactions when the counts are high (docs/design/storage.md#compaction-after-deletes).
 //
 //	counter    includes                         triggers a round
 //	obsolete   overwritten and deleted bytes    only when idle, because further writes fill levels

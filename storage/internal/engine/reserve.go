@@ -6,7 +6,7 @@ import (
 )
 
 // This file has the rules of the free-space reserve as pure functions. The store applies them, and
-// docs/decisions/0007 explains them.
+// docs/design/storage.md#disk-faults explains them.
 //
 // On a full disk, a write to a log fails the store. An unpatched Badger writes through a mapping
 // instead, and gets SIGBUS, which kills the process. Deleting also needs space, first for

@@ -193,7 +193,7 @@ func TestModelChangesNoValue(t *testing.T) {
 	}
 }
 
-// These are the counterexamples of decision 0001.
+// These are the counterexamples in docs/design/causality.md#wider-rules-for-fallback-nodes.
 func TestModelRefutesOtherDesigns(t *testing.T) {
 	for _, test := range []struct {
 		name     string

@@ -12,7 +12,7 @@
 //	A2         {A:1, B:7}   C1, because A3 would replace A2, which the client has not read
 //	A2         none         C1
 //
-// docs/decisions/0001 explains why the node does not keep the whole hint instead.
+// docs/design/causality.md#wider-rules-for-fallback-nodes explains why the node does not keep the whole hint instead.
 package hintactors
 
 import (

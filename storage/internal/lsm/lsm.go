@@ -24,7 +24,7 @@ const (
 	// one being flushed, at most MemTables+2 exist.
 	MemTables = 2
 	// DefaultMemTableBytes is small because the memory and the free-space reserve grow with it, and because a flush is a
-	// burst of CPU and disk work that delays writes (docs/decisions/0002).
+	// burst of CPU and disk work that delays writes (docs/design/storage.md#group-commit).
 	DefaultMemTableBytes = 8 * mib
 	// memTableJitterDivisor limits the jitter of the memtable size to this fraction (1/2) of the
 	// configured size. Replicas receive the same writes, so with equal memtables they would all
@@ -98,7 +98,7 @@ func TableBytes(memTableBytes int64) int64 { return max(minTableBytes, memTableB
 
 // LevelBytes returns the target size of the base level, into which level 0 is compacted. It is about twice the size of a full
 // level 0. With a smaller base level, each table that leaves it would overlap more tables below, which must all be rewritten.
-// A larger one gains little, and needs a larger free-space reserve (docs/decisions/0044).
+// A larger one gains little, and needs a larger free-space reserve (docs/design/storage.md#the-base-level).
 func LevelBytes(memTableBytes int64) int64 { return memTableBytes * 48 }
 
 // JitteredMemTableSize returns memTableBytes plus up to 50%, chosen by a hash of the owning node's

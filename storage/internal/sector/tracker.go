@@ -261,7 +261,7 @@ func (t *Tracker) judge(s suspect) (bad []page, isWide bool) {
 	switch {
 	case isWide:
 		t.log.Error("many pages of a file are unreadable, so the node keeps the file and waits for the disk; "+
-			"fix the storage system, or replace the disk (docs/operate/disk-failures.md)", "file", s.path, "err", s.cause)
+			"fix the storage system, or replace the disk (docs/operate/disks.md)", "file", s.path, "err", s.cause)
 	case err != nil:
 		t.log.Info("could not count the unreadable pages of a file, so the node keeps all its data", "file", s.path, "err", err)
 	default:

@@ -1,6 +1,6 @@
 """A session engine for Django: `SESSION_ENGINE = "cartwheel.django"`.
 
-docs/develop/web-sessions.md describes the settings, and the rule by which a save stores fields and keeps a logout.
+README.md describes the settings, and the rule by which a save stores fields and keeps a logout.
 
 A session is a linearizable key, and its fields are written only on the condition of a version. Such a write cannot
 bring back a deleted key, with or without a tombstone. A session is stored as text. `cycle_key` replaces that text with

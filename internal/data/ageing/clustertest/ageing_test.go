@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	remedy     = "long-lived-keys.md"
+	remedy     = "data-types.md#long-lived-keys"
 	nginxLimit = 4096
 )
 

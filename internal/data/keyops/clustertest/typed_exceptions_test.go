@@ -11,7 +11,7 @@ import (
 )
 
 // Each of these tests stages an exception from docs/develop/data-types.md or
-// docs/reference/data-types.md, and then follows that page's advice.
+// docs/develop/data-types.md#limits, and then follows that page's advice.
 
 // alone holds the quorums with which an isolated owner accepts a write.
 const alone = "?r=1&w=1&dw=1"

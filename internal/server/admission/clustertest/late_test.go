@@ -12,7 +12,7 @@ import (
 	"cartwheel/node"
 )
 
-// These tests show that a wait does not weaken the decisions 0047 and 0051.
+// These tests show that a wait does not weaken the rules in docs/design/causality.md#late-attempts.
 
 // forwarder is the position of a node that owns no key.
 const forwarder = 3

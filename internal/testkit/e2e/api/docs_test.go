@@ -48,8 +48,7 @@ var apiPages = []string{
 	changesPage,
 	"docs/reference/admin-api.md",
 	metricsPage,
-	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
-	"docs/develop/linearizable.md",
+	"docs/develop/linearizable.md", // changes the ring version, which the earlier pages show
 	"docs/develop/retries.md", // creates a built-in type, which the earlier pages do not list
 	"docs/reference/errors-and-limits.md",
 }

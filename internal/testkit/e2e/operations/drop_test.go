@@ -40,7 +40,7 @@ func (n singleNode) expectCommand(command string, code int, texts ...string) str
 func TestDropAndCleanUp(t *testing.T) {
 	t.Parallel()
 	n := startSingleNode(t)
-	runSection(t, n.Dev, "docs/develop/drops.md", "Drop a bucket", "")
+	runSection(t, n.Dev, "docs/develop/expiry-and-deletes.md", "Drop a bucket", "")
 	n.expectCommand("put uploads fresh v --ttl 1h", 0)
 	runSection(t, n.Dev, "docs/operate/disks.md", "Free expired values", "")
 	n.expectCommand("get uploads fresh", 0)

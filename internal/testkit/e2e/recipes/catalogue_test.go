@@ -27,7 +27,7 @@ const (
 	curlPage         = "docs/start/curl.md"
 	linearizablePage = "docs/develop/linearizable.md"
 	dataTypesPage    = "docs/develop/data-types.md"
-	longLivedPage    = "docs/develop/long-lived-keys.md"
+	longLivedPage    = "docs/develop/data-types.md"
 
 	putOne = "curl -fsS -X PUT --json 1 "
 )

@@ -176,7 +176,7 @@ func (g *randomRun) leavesQuorums(e result.Event, c truth) bool {
 	return max(c.r, c.w) <= reachable && (owners > 0 || !stopsNodes)
 }
 
-// allowedChoices applies the rules of docs/reference/benchmark.md, up to the tie between equals.
+// allowedChoices applies the rules of docs/measure/benchmark.md, up to the tie between equals.
 func (g *randomRun) allowedChoices() map[string]truth {
 	left := maps.Clone(g.truths)
 	dropIfBeaten := func(beats func(a, b truth) bool) {
