@@ -49,7 +49,7 @@ var apiPages = []string{
 	"docs/reference/admin-api.md",
 	metricsPage,
 	"docs/develop/linearizable.md", // changes the ring version, which the earlier pages show
-	"docs/develop/retries.md", // creates a built-in type, which the earlier pages do not list
+	"docs/develop/retries.md",      // creates a built-in type, which the earlier pages do not list
 	"docs/reference/errors-and-limits.md",
 }
 
