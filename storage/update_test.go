@@ -244,6 +244,22 @@ func TestMergeSharesNoExpiryByAnUnconfirmedClock(t *testing.T) {
 	}
 }
 
+// The old state may have been deleted and reaped. Under a new dot, the revalidation would keep it.
+func TestStaleStoreKeepsTheDotOfItsOldState(t *testing.T) {
+	for wantSiblings, staleness := range map[int]error{1: nil, 2: errors.New("stale")} {
+		s := openForUpdates(t, func(cfg *Config) { cfg.CheckCurrent = func() error { return staleness } })
+		k := key("k")
+		old := increment(5, 1)
+		old.Expiry = time.Now().Add(time.Hour).UnixMilli()
+
+		mustUpdate(t, s, k, old)
+		mustMerge(t, s, k, updateElsewhere(t, 1, increment(1, 2)))
+		if got := len(mustGet(t, s, k).Siblings); got != wantSiblings {
+			t.Errorf("with the staleness %v, the key has %d siblings", staleness, got)
+		}
+	}
+}
+
 func TestUpdateLimits(t *testing.T) {
 	s, k := openForUpdates(t, func(c *Config) { c.MaxValueBytes = 1000 }), key("k")
 	wantUpdateError(t, s, k, setOperation(t, `{"add":"`+strings.Repeat("x", 1000)+`"}`), nil, crdt.ErrTooLarge)
