@@ -1,6 +1,7 @@
 """The rules for late requests and for the budget of extra requests. Nothing in this module does I/O.
 
-The Go and JavaScript clients have the same rules, which docs/develop/clients.md#failover describes. Times are in seconds.
+The Go and JavaScript clients have the same rules, which docs/develop/clients.md#failover describes.
+Times are in seconds.
 """
 
 import math
