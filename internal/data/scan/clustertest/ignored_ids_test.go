@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -11,14 +10,6 @@ import (
 )
 
 const requestID = "0123456789abcdef0123456789abcdef"
-
-// wantWarning checks whether the warning header of a response contains the text.
-func wantWarning(t *testing.T, resp nodetest.Response, text string, want bool) {
-	t.Helper()
-	if warning := resp.Header.Get("X-Cartwheel-Warning"); strings.Contains(warning, text) != want {
-		t.Errorf("the response %.100q has the warning %q; want %q: %v", resp.Body, warning, text, want)
-	}
-}
 
 func TestDropWithAnIDNeedsACutoff(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
