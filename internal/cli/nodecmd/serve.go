@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -92,6 +93,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		if err != nil {
 			return err
 		}
+		debug.FreeOSMemory() // After a crash, opening the store leaves about 70 MiB of garbage, which an idle node would keep.
 		running.Store(n)
 		self := n.Self()
 		data, _ := filepath.Abs(cfg.DataDir) // node.Open has already resolved it
