@@ -2,8 +2,10 @@ package securitycmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -80,11 +82,18 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 			if err := makePrivate(cmd.OutOrStdout()); err != nil {
 				return fmt.Errorf("no token was added, because other users could read the output file: %w; create the file under \"umask 077\"", err)
 			}
+
+			_, err = os.Stat(file.path())
+			isNewFile := errors.Is(err, fs.ErrNotExist) // Add reports any other error.
 			if err := auth.Add(file.path(), token); err != nil {
 				return err
 			}
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
 				return fmt.Errorf("the token was added but could not be printed: %w; remove the token %s and add one with another name", err, token.Name)
+			}
+
+			if isNewFile {
+				output.Warn(cmd.ErrOrStderr(), "created %s, which has no other token", file.path())
 			}
 			output.Warn(cmd.ErrOrStderr(), "save the token %s now, because it cannot be shown again; copy %s to every node", token.Name, file.path())
 			return nil

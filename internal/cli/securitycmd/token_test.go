@@ -16,7 +16,7 @@ func TestTokenCommands(t *testing.T) {
 		return clitest.Run(t, "", append([]string{"token", "--tokens", file}, strings.Fields(line)...)...)
 	}
 	made := token("add shop --role Write --buckets carts,t/*")
-	if made.Code != 0 || len(strings.Fields(made.Stdout)) != 1 {
+	if made.Code != 0 || len(strings.Fields(made.Stdout)) != 1 || !strings.Contains(made.Stderr, "created "+file) {
 		t.Fatalf("%+v", made)
 	}
 	token("add shop --role read").Expect(t, "twice", 1, "", "already")
@@ -26,6 +26,10 @@ func TestTokenCommands(t *testing.T) {
 	token("list").Expect(t, "list", 0, "NAME  ROLE   BUCKETS\nshop  write  default/carts, t/*\n")
 	token("remove shop").Expect(t, "remove", 0, "", "every node")
 	token("list").Expect(t, "none", 0, "NAME  ROLE  BUCKETS\n")
+
+	if second := token("add reports --role read"); second.Code != 0 || strings.Contains(second.Stderr, "created") {
+		t.Errorf("with an existing file: %+v", second)
+	}
 }
 
 func TestTokenAddMakesItsOutputFilePrivate(t *testing.T) {
