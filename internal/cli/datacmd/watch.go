@@ -127,15 +127,19 @@ func (w *watchCommand) printFeed(cmd *cobra.Command, c *client.Client, file *cur
 			_ = out.Flush() // No cursor covers these events, so the next run repeats them.
 			return err
 		}
+
+		// Even a connection that fails again starts with a cursor.
+		if event.Cursor == "" || event.CaughtUp {
+			outage.end()
+		}
+
 		if event.Cursor == "" {
 			continue
 		}
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		if event.Waiting == "" {
-			outage.end()
-		} else if !isWaiting {
+		if event.Waiting != "" && !isWaiting {
 			output.Warn(stderr, "cartwheel: the feed is waiting: %s", output.Printable(event.Waiting))
 		}
 		isWaiting = event.Waiting != ""

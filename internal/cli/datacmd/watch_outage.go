@@ -36,7 +36,7 @@ func (r *outageReporter) failed(err error, now time.Time) {
 	}
 }
 
-// end records that the feed has delivered a cursor, and is not waiting.
+// end records that the feed has delivered a change, or has caught up.
 func (r *outageReporter) end() {
 	if !r.startedAt.IsZero() {
 		r.startedAt = time.Time{}

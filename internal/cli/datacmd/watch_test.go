@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -98,5 +99,26 @@ func TestWatchEndsWithItsPipe(t *testing.T) {
 	defer cancel()
 	if code := cli.Run(ctx, clitest.Version, []string{"watch", "b"}, strings.NewReader(""), writer, io.Discard); code != exit.OK || ctx.Err() != nil {
 		t.Errorf("got the exit code %d, and the context has the error %v", code, ctx.Err())
+	}
+}
+
+// Each connection starts with a cursor, even if the node then fails again, so a cursor does not end an outage.
+func TestWatchReportsOneOutageForRepeatedFailures(t *testing.T) {
+	var requests atomic.Int32
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+		ending := `{"error":"too few members","status":503}`
+		if requests.Add(1) > 3 {
+			ending = `{"cursor":"c1","caught_up":true}`
+		}
+		_, _ = io.WriteString(w, `{"cursor":"c0"}`+ending)
+		return true
+	}
+
+	got := clitest.Run(t, "", "watch", "b", "--since", "all", "--follow=false")
+
+	const want = "cartwheel: the feed was interrupted, and will continue from its last cursor: too few members\n" +
+		"cartwheel: the feed continues\n"
+	if got.Code != exit.OK || got.Stderr != want {
+		t.Errorf("%+v", got)
 	}
 }
