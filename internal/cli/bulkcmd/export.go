@@ -11,6 +11,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/tools/bulk"
@@ -92,6 +93,7 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
 	out := recordfile.NewBuffer(output.ForStoredText(cmd.OutOrStdout()))
 	e.Out = recordfile.NewWriter(out)
+	e.Describe = errmsg.Brief
 	stop := func() {}
 	// On a terminal, the progress display would be mixed with the exported lines.
 	if !output.IsTerminal(cmd.OutOrStdout()) {

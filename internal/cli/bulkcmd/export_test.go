@@ -52,8 +52,9 @@ func TestFailedExportReportsWhereToResume(t *testing.T) {
 	records, errorLine, _ := strings.Cut(got.Stdout, `{"error":"the export is incomplete: `)
 	advice := regexp.MustCompile(`exported 500 keys; the export is incomplete. To resume, delete its last line, and use ` +
 		`--after k0499 --resume (\S+)\ncartwheel: the list is incomplete after 500 names: R-value unsatisfied: 1/2`).FindStringSubmatch(got.Stderr)
+	const wantedReason = `the list is incomplete after 500 names: R-value unsatisfied: 1/2"}` + "\n"
 	hasAllRecords := strings.Count(records, "\n") == 500 && strings.HasSuffix(records, `"value":"k0499"}`+"\n")
-	if got.Code != exit.Quorum || !hasAllRecords || strings.Count(errorLine, "\n") != 1 || advice == nil {
+	if got.Code != exit.Quorum || !hasAllRecords || errorLine != wantedReason || advice == nil {
 		t.Fatalf("%d lines, %+v", strings.Count(got.Stdout, "\n"), clitest.Result{Code: got.Code, Stdout: errorLine, Stderr: got.Stderr})
 	}
 

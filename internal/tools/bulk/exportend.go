@@ -25,14 +25,19 @@ func (e *Exporter) markGap(reason error) error {
 
 // finish returns the result of an export that has ended with err. It ends an incomplete export with an error line.
 func (e *Exporter) finish(err error) error {
-	if err == nil && e.firstGap != nil {
+	hasFailed := err != nil
+	if !hasFailed && e.firstGap != nil {
 		err = fmt.Errorf("%w: %w", ErrExportHasGaps, e.firstGap)
 	}
 	if err == nil {
 		return nil
 	}
 
-	if writeErr := e.Out.WriteError(err); writeErr != nil {
+	reason := err
+	if hasFailed && e.Describe != nil {
+		reason = errors.New(e.Describe(err))
+	}
+	if writeErr := e.Out.WriteError(reason); writeErr != nil {
 		return writeErr
 	}
 	return err
