@@ -83,6 +83,7 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/er
 		return remote.Prepare(cmd)
 	}
 	root.SetFlagErrorFunc(cmdutil.FlagError)
+	cmdutil.ShowSwitchesPlainly(root)
 	for _, commands := range groups {
 		root.AddCommand(commands(cmdutil.Env{Remote: remote, Version: version})...)
 	}

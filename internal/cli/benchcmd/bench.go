@@ -73,6 +73,7 @@ See docs/measure/benchmark.md.`,
 	f := cmd.Flags()
 	addBenchFlags(f, &o)
 	cmd.SetFlagErrorFunc(benchFlagError)
+	cmdutil.ShowSwitchesPlainly(cmd)
 	cmd.SetUsageTemplate(strings.ReplaceAll(cmd.UsageTemplate(), ".FlagUsages ", ".FlagUsagesWrapped 80 "))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := o.complete(f, remote); err != nil {
