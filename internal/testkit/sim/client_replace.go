@@ -53,6 +53,9 @@ func (s *replaceClient) run(until time.Time) {
 		if s.keys%2 == 0 {
 			id = s.c.timedID(uint64(s.keys))
 		}
+		headerOf := func(attempt int) map[string]string {
+			return map[string]string{idHeader: id, "X-Cartwheel-Attempt": fmt.Sprint(attempt)}
+		}
 		var previous int // the machine of the previous attempt
 		attempt := func(n int, quorums string) func() *write {
 			via := s.rng.IntN(len(s.c.machines))
@@ -61,7 +64,7 @@ func (s *replaceClient) run(until time.Time) {
 				via = (via + 1) % len(s.c.machines)
 			}
 			previous = via
-			return s.prepare(via, k.name, "earlier", quorums, map[string]string{idHeader: id, "X-Cartwheel-Attempt": fmt.Sprint(n)})
+			return s.prepare(via, k.name, "earlier", quorums, headerOf(n))
 		}
 		sendLater := func(send func() *write) {
 			delay := time.Duration(s.rng.IntN(1<<s.rng.IntN(13))) * time.Millisecond
@@ -72,9 +75,17 @@ func (s *replaceClient) run(until time.Time) {
 		}
 		sendLater(attempt(1, s.randomQuorums()))
 		k.earlier = attempt(2, "")()
-		quorums := s.randomQuorums()
-		k.later = s.prepare(s.rng.IntN(len(s.c.machines)), k.name, "later", quorums, nil)()
-		sendLater(attempt(3, s.randomQuorums()))
+		via, quorums := s.rng.IntN(len(s.c.machines)), s.randomQuorums()
+		k.later = s.prepare(via, k.name, "later", quorums, nil)()
+
+		// A retry is most dangerous at an isolated node that has the later write, but has missed the earlier one.
+		followsLaterWrite := s.rng.IntN(2) == 0
+		if followsLaterWrite {
+			sendLater(s.prepare(via, k.name, "earlier", quorums, headerOf(3)))
+		} else {
+			sendLater(attempt(3, s.randomQuorums()))
+		}
+
 		// No read can be sure to find an attempt that fewer than a majority of the owners have acknowledged.
 		if k.earlier != nil && k.later != nil && k.earlier.receipt.Primaries > k.earlier.receipt.N/2 {
 			s.pending = append(s.pending, k)
