@@ -11,8 +11,8 @@ func TestSimulationFindsRetriesThatReplaceLaterWrites(t *testing.T) {
 	findInSimulation(t, nil, []simulatedBug{
 		// The put takes the context of its read without asking for earlier attempts, and the store applies it again.
 		{"reapplied", violation, []e2e.Edit{
-			{File: "internal/data/keyops/put.go", Old: "\top.identifyPut(ctx)\n",
-				New: "\tif op.Replace {\n\t\top.RequestID, op.IdempotencyKey = vclock.RequestID{}, \"\"\n\t}\n\top.identifyPut(ctx)\n"},
+			{File: "internal/data/keyops/put.go", Old: "\top.identifyTimedRetry()\n",
+				New: "\tif op.Replace {\n\t\top.RequestID, op.IdempotencyKey = vclock.RequestID{}, \"\"\n\t}\n"},
 		}},
 		// A minority of the owners is trusted to know all earlier attempts.
 		{"minority", violation, []e2e.Edit{
