@@ -71,10 +71,11 @@ def _restores_value(before: Any, own: Any, stored: Any) -> bool:
         return False
     if _is_cleared(stored):
         return True
-    if not all(isinstance(value, dict) for value in (before, own, stored)):
+    if not isinstance(before, dict) or not isinstance(own, dict):
         return False
 
-    return any(_restores_value(before.get(name), value, stored.get(name)) for name, value in own.items())
+    remaining = stored if isinstance(stored, dict) else {}
+    return any(_restores_value(before.get(name), value, remaining.get(name)) for name, value in own.items())
 
 
 def _refuse_restoration(before: _Fields, changes: _Fields, stored: _Fields) -> None:

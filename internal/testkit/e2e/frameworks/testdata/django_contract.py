@@ -208,6 +208,7 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
             ({"is_logged_in": True}, {"is_logged_in": False}, {"is_logged_in": True}),
             ({"_auth_user_id": "1", "token": "a"}, {"_auth_user_id": "2"}, {"token": "b"}),
             ({"auth": {"user": 1, "seen": 1}}, {"auth": {"seen": 2}}, {"auth": {"user": 1, "seen": 2}}),
+            ({"auth": {"user": 1}}, {"auth": "anonymous"}, {"auth": {"user": 1}}),
         ):
             with self.subTest(login=login):
                 self.replace(login)
