@@ -67,6 +67,8 @@ func runPromtool(t *testing.T, input string, args ...string) {
 	}
 }
 
+const downgradeIsPossible = "downgrade to 0.14.0: possible"
+
 // scrapeLiveNode returns the metrics of a node that uses certificates and tokens. It first sends
 // each kind of request, because the series for a status code appears only after its first use.
 func scrapeLiveNode(t *testing.T) string {
@@ -85,8 +87,7 @@ func scrapeLiveNode(t *testing.T) string {
 	if n.Metric(t, `cartwheel_build_info{version="e2e"}`) != 1 || n.Metric(t, "cartwheel_storage_commit_seconds_total") <= 0 {
 		t.Error("the metrics lack the version or the commit time")
 	}
-	// A cluster that was bootstrapped with certificates has a ring of format 2.
-	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status", "--downgrade")
+	awaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
 	awaitCommandOutput(t, n, `"kind": "durability"`, "status", "--json")
 	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
@@ -137,7 +138,7 @@ func TestMonitoringAndUpgradeDocuments(t *testing.T) {
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTPAddr(0)}
 	// This waits until all nodes have counted their records.
-	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible", "status", "--downgrade")
+	awaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
 	runSectionRetryingLast(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
 	runSection(t, d, "docs/operate/upgrades.md", "Downgrade", "")
 	t.Run("doctor", func(t *testing.T) {
