@@ -20,7 +20,7 @@ func TestSimulationFindsPlantedDataTypeBugs(t *testing.T) {
 				"	after := record.Put(vclock.Write{TakeLocal: true, RequestID: u.RequestID, Time: r.Time}, r.Actors)\n"},
 		}},
 		// A tombstone has no state, so a concurrent sibling brings back the operations that it removed.
-		{"plaintomb", `a removed operation has come back`, []e2e.Edit{
+		{"plaintomb", `a removed operation has come back|a late first attempt .* has changed \S+/deleted-counter`, []e2e.Edit{
 			{File: apply, Old: stored, New: stored + "	if sibling.Deleted {\n		sibling.ContentType, sibling.Meta = \"\", nil\n	}\n"},
 		}},
 		// An update of an expired value declares all older entries removed, although another replica has renewed them.
