@@ -92,13 +92,13 @@ var plantedBugs = []plantedBug{
 		// briefly to be marked as down.
 		name: "read-while-recovering",
 		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.isUnavailable(q.Partition) {
-			return vclock.Object{}, false, errRecovering
+			return vclock.Object{}, recollection{}, errRecovering
 		}
 		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
 		// Check again, because this very read may have discovered corruption.
 		if l.isUnavailable(q.Partition) {
-			return vclock.Object{}, false, errRecovering
+			return vclock.Object{}, recollection{}, errRecovering
 		}
 `, New: `		k := storeKey(q.Target)
 		o, err = l.store.Get(k)

@@ -64,14 +64,18 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 	}
 }
 
+func TestPlantedBugsMatchTheSource(t *testing.T) {
+	for _, p := range plantedBugs {
+		if _, err := lab.WriteOverlay(p.name, p.edits...); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // testIsFound builds the binary with the bug, and checks that the checker finds the bug with at
 // least one seed.
 func (p plantedBug) testIsFound(t *testing.T) {
 	if p.name != alwaysPlanted {
-		// The edits must match the source even when the bug is not built.
-		if _, err := lab.WriteOverlay(p.name, p.edits...); err != nil {
-			t.Fatal(err)
-		}
 		longtest.SkipUnlessEnabled(t, alwaysPlanted)
 	}
 	planted, err := lab.BuildWithBug(p.name, p.edits...)
