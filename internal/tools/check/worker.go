@@ -42,9 +42,9 @@ const (
 	// still gets some, because a node's responses right after a restart are worth checking.
 	backoffTime        = 2 * time.Second
 	ignoreBackoffOneIn = 10 // one in this many operations ignores the backoff
-	// retryShare is the fraction of the writes with an unknown outcome that are retried with the same request id, unless
-	// their key is long-lived. The other writes stay unacknowledged, which needs checking too.
-	retryShare = .75
+	// retryShare is the fraction of the writes that get our own request id, and are retried after an unknown outcome, unless
+	// their key is long-lived. The other writes have the client's timed id, and may stay unacknowledged, which needs checking too.
+	retryShare = .5
 	// maxPadding is the maximum number of bytes that are appended to a register's value to vary its
 	// size.
 	maxPadding = 2 << 10
@@ -216,11 +216,18 @@ func (w *worker) read(ctx context.Context, l *loadState, key string) *readResult
 func (w *worker) write(ctx context.Context, l *loadState, key string, slot int, v *readResult) {
 	op := w.startWrite(l, key)
 	value := w.buildValue(l, op, v)
-	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), AddSibling: true, RequestID: client.NewRequestID()}
+	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), AddSibling: true}
 	if v != nil {
 		op.Context, op.Saw, opts.Context = v.readID, v.saw, v.context
 	}
 	op.Digest = bodyDigest(value.Body)
+
+	// A write with our own id needs a majority of the owners, so only the other writes can test hints.
+	hasOwnID := l.keys.remembersAllWrites(slot) && w.rng.Float64() < retryShare
+	if hasOwnID {
+		opts.RequestID = client.NewRequestID()
+	}
+
 	for op.Attempts = 1; ; op.Attempts++ {
 		wasUnknown := op.Outcome == outcomeUnknown
 		w.run.sendPut(ctx, l, op, w.run.pickEndpoint(w.rng), value, opts)
@@ -228,8 +235,8 @@ func (w *worker) write(ctx context.Context, l *loadState, key string, slot int, 
 			op.Outcome = outcomeUnknown // the previous attempt may have had an effect
 		}
 
-		mayRetry := op.Outcome == outcomeUnknown && op.Attempts == 1 && l.keys.remembersAllWrites(slot)
-		if !mayRetry || w.rng.Float64() >= retryShare || ctx.Err() != nil {
+		mayRetry := hasOwnID && op.Outcome == outcomeUnknown && op.Attempts == 1
+		if !mayRetry || ctx.Err() != nil {
 			break
 		}
 	}

@@ -46,7 +46,8 @@ var plantedBugs = []plantedBug{
 		//
 		// The bug needs deliveries that fail. Gossip takes 8 s to detect a pause. The load is light
 		// and goes to a node other than the one with the hints, so that the latter's circuit
-		// breaker stays closed during that time. The third owner is then wiped.
+		// breaker stays closed during that time. The third owner is then wiped, and the paused owners are
+		// killed, because they would otherwise find the writes in their sockets.
 		name: "hint-deleted-early",
 		edits: []e2e.Edit{{File: "hintedhandoff/delivery.go", Old: `	c := p.planDelivery(view, page)
 `, New: `	c := p.planDelivery(view, page)
@@ -63,15 +64,19 @@ var plantedBugs = []plantedBug{
 			1 pause n2
 			8 kill n3
 			8 wipe n3
-			8 resume n1
-			8 resume n2
+			8 kill n1
+			8 kill n2
+			8 start n1
+			8 start n2
 			8 start n3
 			12 pause n1
 			12 pause n2
 			19 kill n3
 			19 wipe n3
-			19 resume n1
-			19 resume n2
+			19 kill n1
+			19 kill n2
+			19 start n1
+			19 start n2
 			19 start n3`,
 	},
 	{
