@@ -28,12 +28,14 @@ const (
 	incrementPause = 40 * time.Millisecond
 )
 
-// incrementLoad is a group of clients that increment counters, and retry until they succeed.
+// incrementLoad is a group of clients that increment counters, and retry until they succeed or the cluster has forgotten the outcome.
 type incrementLoad struct {
 	nodes        []*client.Client // each client has one endpoint and does not retry
 	increments   [5]atomic.Int64  // acknowledged increments, by counter
 	acknowledged []atomic.Int64   // acknowledged increments of the hot counter, by node
 	retries      atomic.Int64     // attempts that followed a failed attempt
+	forgotten    [5]atomic.Int64  // increments of which the cluster cannot tell whether they count, by counter
+	lastFailure  atomic.Pointer[error]
 }
 
 func newIncrementLoad(t *testing.T, d *e2e.Dev, nodes int) *incrementLoad {
@@ -72,7 +74,7 @@ func (l *incrementLoad) start(t *testing.T) (finish func()) {
 		t.Helper()
 		defer time.AfterFunc(e2e.ShortTimeout, cancel).Stop()
 		if load.Stop(); ctx.Err() != nil {
-			t.Fatal("the retries of an increment did not succeed")
+			t.Fatalf("the retries of an increment did not succeed: %v", *l.lastFailure.Load())
 		}
 	}
 }
@@ -92,7 +94,13 @@ func (l *incrementLoad) increment(ctx context.Context, node int) (next int) {
 		opts.FirstAttempt = false
 		return err
 	}
-	for send() != nil {
+	for err := send(); err != nil; err = send() {
+		if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Forgotten {
+			l.forgotten[counter].Add(1)
+			return node
+		}
+
+		l.lastFailure.Store(&err)
 		if e2e.Sleep(ctx, incrementPause); ctx.Err() != nil {
 			return node
 		}
@@ -108,6 +116,21 @@ func (l *incrementLoad) increment(ctx context.Context, node int) (next int) {
 		_ = send() // The increment must count once, whatever the outcome of this attempt is.
 	}
 	return node
+}
+
+// incrementWithTimedIDs increments the hot counter at each of the named nodes. Unlike the load's random ids, the client's own
+// ids need no majority of the owners.
+func (l *incrementLoad) incrementWithTimedIDs(t *testing.T, names []string) {
+	t.Helper()
+	for _, name := range names {
+		for range incrementClients {
+			_, err := l.nodes[nodeIndex(t, name)].Increment(t.Context(), counterKey(hotCounter), 1, client.ApplyOptions{})
+			if err != nil {
+				t.Fatalf("an increment at %s failed: %v", name, err)
+			}
+			l.increments[hotCounter].Add(1)
+		}
+	}
 }
 
 // awaitIncrements waits for the given time, and until each of the named nodes has acknowledged more

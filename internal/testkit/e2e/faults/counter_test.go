@@ -71,9 +71,10 @@ func startCounterCluster(t *testing.T, nodes int) *counterCluster {
 func (c *counterCluster) runRound(t *testing.T, victim string, length time.Duration) {
 	t.Helper()
 	others := slices.DeleteFunc(slices.Clone(c.preference), func(name string) bool { return name == victim })
-	minority, majority, serving := []string{victim}, others, others
-	if len(others) > 2 { // Two nodes can reach a sloppy quorum.
-		minority, majority, serving = []string{victim, others[len(others)-1]}, others[:len(others)-1], c.preference
+	minority, majority := []string{victim}, others
+	hasSloppyMinority := len(others) > 2 // Two nodes can reach a sloppy quorum.
+	if hasSloppyMinority {
+		minority, majority = []string{victim, others[len(others)-1]}, others[:len(others)-1]
 	}
 	finish := c.start(t)
 	c.awaitIncrements(t, c.preference, 0)
@@ -84,7 +85,10 @@ func (c *counterCluster) runRound(t *testing.T, victim string, length time.Durat
 		c.awaitIncrements(t, c.preference, length/2)
 	}
 	c.apply(t, control.PartitionSteps(minority, majority))
-	c.awaitIncrements(t, serving, length)
+	c.awaitIncrements(t, majority, length)
+	if hasSloppyMinority {
+		c.incrementWithTimedIDs(t, minority)
+	}
 	finish()
 	c.apply(t, control.HealSteps())
 	c.expectExactCounters(t, victim)
@@ -116,16 +120,18 @@ func (c *counterCluster) expectExactCounters(t *testing.T, victim string) {
 	for counter := range c.increments {
 		for node := range c.nodes {
 			got, err := c.read(t.Context(), node, counter, client.Quorum{R: "1"})
-			if want := c.increments[counter].Load(); err != nil || got != want {
-				t.Fatalf("after the faults of %s, n%d returns %d for counter %d, want %d (%v)", victim, node+1, got, counter, want, err)
+			acknowledged, forgotten := c.increments[counter].Load(), c.forgotten[counter].Load()
+			if err != nil || got < acknowledged || got > acknowledged+forgotten {
+				t.Fatalf("after the faults of %s, n%d returns %d for counter %d, want %d and up to %d more (%v)",
+					victim, node+1, got, counter, acknowledged, forgotten, err)
 			}
 		}
 	}
 	if c.retries.Load() == 0 {
 		t.Error("no increment had to be retried, so the faults had no effect")
 	}
-	t.Attr("after_faults_of_"+victim, fmt.Sprintf("the hot counter is exactly %d after %d retries; it was up to %d too high for %v after healing",
-		want, c.retries.Load(), excess, tooHighFor.Round(time.Millisecond)))
+	t.Attr("after_faults_of_"+victim, fmt.Sprintf("the hot counter is %d after %d retries and %d forgotten outcomes; it was up to %d too high for %v after healing",
+		want, c.retries.Load(), c.forgotten[hotCounter].Load(), excess, tooHighFor.Round(time.Millisecond)))
 }
 
 // checkConverged returns an error unless all hints are delivered and the owners of each counter have
