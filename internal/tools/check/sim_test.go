@@ -174,7 +174,9 @@ func (e simEndpoint) storeWrite(key client.Key, v client.Value, opts client.PutO
 			v.Body = append([]byte(" "), v.Body...)
 		}
 		o.values = append(o.values, simValue{e.replica, n, time.Now(), v})
-		e.byRequestID[opts.RequestID] = o
+		if opts.RequestID != "" {
+			e.byRequestID[opts.RequestID] = o
+		}
 	}
 	e.replicas[e.replica][key] = o
 	for _, i := range e.otherReplicas()[:replicas-1] {

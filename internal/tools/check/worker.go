@@ -44,7 +44,7 @@ const (
 	ignoreBackoffOneIn = 10 // one in this many operations ignores the backoff
 	// retryShare is the fraction of the writes that get our own request id, and are retried after an unknown outcome, unless
 	// their key is long-lived. The other writes have the client's timed id, and may stay unacknowledged, which needs checking too.
-	retryShare = .5
+	retryShare = .65
 	// maxPadding is the maximum number of bytes that are appended to a register's value to vary its
 	// size.
 	maxPadding = 2 << 10
