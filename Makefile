@@ -64,7 +64,7 @@ bench: build ## measure every R and W on three local nodes, in about 4 minutes (
 	@.ci/bench quorums $(ARGS)
 bench-peers: build ## compare with etcd and Redis under the same load and failures (ARGS=--failures)
 	@.ci/bench peers $(ARGS)
-figures: build ## measure every figure of the manual, as root and in about 80 minutes (ONLY='peers jobs')
+figures: build ## measure every figure of the manual, as root and in about 90 minutes (ONLY='peers jobs')
 	@.ci/figures $(ONLY)
 
 include deploy/install.mk
