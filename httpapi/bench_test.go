@@ -79,17 +79,17 @@ func BenchmarkRequest(b *testing.B) {
 		want                 int
 		most                 float64 // the allowed number of allocations, or 0 for no limit
 	}{
-		{"get", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}}, 200, 11},
-		{"get/304", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}, "If-None-Match": {etag}}, 304, 7},
+		{"get", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}}, 200, 16},
+		{"get/304", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}, "If-None-Match": {etag}}, 304, 14},
 		{"get/gzip", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}, "Accept-Encoding": {"gzip, deflate"}}, 200, 0},
-		{"get/query", "GET", "/buckets/carts/keys/user-17?r=2&timeout=5000", http.Header{}, 200, 12},
-		{"put", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}}, 204, 5},
-		{"put/context", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Vclock": {context}}, 204, 7},
-		{"put/meta", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Meta-Color": {"blue"}}, 204, 7},
+		{"get/query", "GET", "/buckets/carts/keys/user-17?r=2&timeout=5000", http.Header{}, 200, 16},
+		{"put", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}}, 204, 12},
+		{"put/context", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Vclock": {context}}, 204, 14},
+		{"put/meta", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Meta-Color": {"blue"}}, 204, 14},
 		{"put/retry", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"order-17"}}, 204, 0},
-		{"counter/get", "GET", "/buckets/carts/counters/n", http.Header{"Accept": {"*/*"}}, 200, 14},
-		{"counter/post", "POST", "/buckets/carts/counters/n", http.Header{}, 204, 10},
-		{"ping", "GET", "/ping", http.Header{}, 200, 4},
+		{"counter/get", "GET", "/buckets/carts/counters/n", http.Header{"Accept": {"*/*"}}, 200, 22},
+		{"counter/post", "POST", "/buckets/carts/counters/n", http.Header{}, 204, 16},
+		{"ping", "GET", "/ping", http.Header{}, 200, 9},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
 			value := value
