@@ -83,7 +83,7 @@ func TestFeedSpansAChangeThatReplacesTwoOwners(t *testing.T) {
 		change := ring.Change{Leave: []string{nodes[0].Self().UUID, nodes[1].Self().UUID}}
 		nodetest.Must(t, staying.Reconfigurer.Load().Change(context.Background(), change))
 		env.Await("the copying stage", func() bool { return areAllCopying(nodes) })
-		freeBytes.Store(0)
+		freeBytes.Store(nodes[0].Store.Stats().FloorBytes - 4096) // The two nodes stop when they have left, and need space to close.
 		env.Await("two full disks", func() bool { return nodes[0].IsReadOnly() && nodes[1].IsReadOnly() })
 
 		c := newFeedClient(staying, cursor)
