@@ -173,5 +173,10 @@ func (x *trial) checkVotes(method string, resp nodetest.Response) {
 // hasWarnedOfLateOwner holds the manual's exception for unequal quorums. A plain PUT's read beyond
 // W owners waits only 250 ms for a silent owner, and then warns.
 func (x *trial) hasWarnedOfLateOwner() bool {
-	return x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "stay as siblings")
+	if x.r <= x.w || x.err == nil {
+		return false
+	}
+
+	warning := x.err.Error()
+	return strings.Contains(warning, "stay as siblings") || strings.Contains(warning, "the last write wins in this bucket")
 }
