@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"testing"
 )
 
@@ -14,6 +16,13 @@ import (
 // the lab in *lab, runs the tests and cleans up after them. With -short it runs nothing.
 func Main(m *testing.M, lab **Lab) {
 	RunIfSweeper()
+
+	// These tests mostly wait for other processes, so at least four run at once, unless -parallel says otherwise.
+	parallel := max(4, runtime.GOMAXPROCS(0))
+	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
+		panic(err)
+	}
+
 	flag.Parse()
 	if testing.Short() {
 		fmt.Println("-short skips the end-to-end tests, because they start real processes")
