@@ -2,6 +2,7 @@ package scan
 
 import (
 	"bytes"
+	"encoding/binary"
 	"reflect"
 	"strings"
 	"testing"
@@ -42,7 +43,15 @@ func FuzzRequest(f *testing.F) {
 	f.Add([]byte{formatVersion, byte(countKeys), 0x80, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, err := decodeRequest(b)
-		if err == nil && !bytes.Equal(q.encode(), b) {
+		if err != nil {
+			return
+		}
+
+		// Only [cluster.PreviousRelease] sets the flag after the format, the scan time and the mode, which is ignored.
+		_, timeBytes := binary.Uvarint(b[1:])
+		want := bytes.Clone(b)
+		want[1+timeBytes+1] = 0
+		if !bytes.Equal(q.encode(), want) {
 			t.Errorf("decoded %x, encoded %x", b, q.encode())
 		}
 	})
