@@ -18,6 +18,18 @@ func (r *testReplica) wantReadable() {
 	}
 }
 
+// wantDeletable checks that a delete succeeds. A forged state can claim updates that the record's clock lacks, and the
+// refusal of a context then advises a delete without one.
+func (r *testReplica) wantDeletable() {
+	r.t.Helper()
+	applied, err := r.applyUpdate(newUpdate(r.t, r.typ, deleteKey, withContext(r.clock())))
+	if errors.Is(err, ErrOldContext) {
+		r.apply(deleteKey)
+	} else if !applied || err != nil {
+		r.t.Fatalf("the delete: applied is %t, and the error is %v", applied, err)
+	}
+}
+
 var fuzzedOperations = map[Type][]string{
 	Counter: {`1`, `-4611686018427387904`},
 	Set:     {`{"add":"a","remove":"ab"}`},
@@ -49,7 +61,7 @@ func FuzzState(f *testing.F) {
 			s, err := decodeState(encoded, typ, allSections)
 			if err != nil {
 				r.wantRejected(ErrWrongType, "cannot be decoded", fuzzedOperations[typ][0])
-				r.apply(deleteKey, withContext(r.clock()))
+				r.wantDeletable()
 				return
 			}
 			if again := s.encode(); !bytes.Equal(mustDecode(t, typ, again).encode(), again) {
