@@ -138,12 +138,26 @@ func FuzzMerge(f *testing.F) {
 		}
 		left := withoutUntrackedCopies(merged(merged(a, b), c), a, b, c)
 		right := withoutUntrackedCopies(merged(a, merged(b, c)), a, b, c)
-		if !left.Equal(right) {
+		if !left.Equal(right) && !reusesDotOfReplacedRequest(a, b, c) {
 			t.Fatal("not associative")
 		}
 		if _, err := DecodeObject(merged(a, b).Append(nil)); err != nil {
 			t.Fatalf("a merged object cannot be read back: %v", err)
 		}
+	})
+}
+
+// reusesDotOfReplacedRequest reports whether two requests share a dot, which is corruption, and a part has replaced one of them.
+func reusesDotOfReplacedRequest(parts ...Object) bool {
+	var all []Sibling
+	for _, part := range parts {
+		all = append(all, part.Siblings...)
+	}
+
+	return slices.ContainsFunc(all, func(s Sibling) bool {
+		isReplaced := slices.ContainsFunc(parts, func(part Object) bool { return part.Replaced(s.RequestID) })
+		sharesDot := slices.ContainsFunc(all, func(other Sibling) bool { return other.Dot == s.Dot && other.RequestID != s.RequestID })
+		return isReplaced && sharesDot
 	})
 }
 

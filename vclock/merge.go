@@ -13,8 +13,9 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 // Merge is commutative, associative and idempotent. changed reports whether m differs from a. The
 // result may share memory with both arguments.
 //
-// Associativity has one exception. If a request was replaced and its marker is missing, the order
+// Associativity has two exceptions. If a request was replaced and its marker is missing, the order
 // of the merges decides whether a copy of that request under another dot stays (docs/design/causality.md#other-ways-to-merge-two-copies).
+// If corruption has given two requests one dot, the order also decides whether replacing one of them removes both.
 //
 // A sibling of a is treated as follows:
 //
