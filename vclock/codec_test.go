@@ -138,7 +138,7 @@ func FuzzMerge(f *testing.F) {
 		}
 		left := withoutUntrackedCopies(merged(merged(a, b), c), a, b, c)
 		right := withoutUntrackedCopies(merged(a, merged(b, c)), a, b, c)
-		if !left.Equal(right) && !reusesDotOfReplacedRequest(a, b, c) {
+		if !withoutReusedDots(left, a, b, c).Equal(withoutReusedDots(right, a, b, c)) {
 			t.Fatal("not associative")
 		}
 		if _, err := DecodeObject(merged(a, b).Append(nil)); err != nil {
@@ -147,18 +147,23 @@ func FuzzMerge(f *testing.F) {
 	})
 }
 
-// reusesDotOfReplacedRequest reports whether two requests share a dot, which is corruption, and a part has replaced one of them.
-func reusesDotOfReplacedRequest(parts ...Object) bool {
+// withoutReusedDots returns the merge m without the siblings that corruption makes depend on the order of the merges. If a
+// replaced request shares a dot with another request, those are the siblings of that dot, and all copies of the replaced request.
+func withoutReusedDots(m Object, parts ...Object) Object {
 	var all []Sibling
 	for _, part := range parts {
 		all = append(all, part.Siblings...)
 	}
 
-	return slices.ContainsFunc(all, func(s Sibling) bool {
+	m.Siblings = slices.Clone(m.Siblings)
+	for _, s := range all {
 		isReplaced := slices.ContainsFunc(parts, func(part Object) bool { return part.Replaced(s.RequestID) })
 		sharesDot := slices.ContainsFunc(all, func(other Sibling) bool { return other.Dot == s.Dot && other.RequestID != s.RequestID })
-		return isReplaced && sharesDot
-	})
+		if isReplaced && sharesDot {
+			m.Siblings = slices.DeleteFunc(m.Siblings, func(kept Sibling) bool { return kept.Dot == s.Dot || kept.RequestID == s.RequestID })
+		}
+	}
+	return m
 }
 
 // withoutUntrackedCopies returns the merge m without the siblings that may depend on the order in

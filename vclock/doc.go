@@ -18,8 +18,8 @@
 //     covers. It adds the new value under a new dot, and joins the context into the clock. A put
 //     without a context drops nothing, so its value becomes another sibling.
 //   - [Merge] combines two replicas. A sibling survives if both replicas have it, or if the other
-//     replica has not seen it. Merge is commutative, associative and idempotent, with one
-//     exception that its comment describes. It depends on neither the wall clock nor bucket
+//     replica has not seen it. Merge is commutative, associative and idempotent, with two
+//     exceptions that its comment describes. It depends on neither the wall clock nor bucket
 //     properties.
 //   - A delete is a put whose sibling is a tombstone.
 //

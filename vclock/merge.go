@@ -15,7 +15,7 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 //
 // Associativity has two exceptions. If a request was replaced and its marker is missing, the order
 // of the merges decides whether a copy of that request under another dot stays (docs/design/causality.md#other-ways-to-merge-two-copies).
-// If corruption has given two requests one dot, the order also decides whether replacing one of them removes both.
+// If corruption has given two requests one dot, and one of them was replaced, the order also decides which of their copies stay.
 //
 // A sibling of a is treated as follows:
 //
