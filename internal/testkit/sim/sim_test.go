@@ -266,8 +266,13 @@ func requireCoverage(t *testing.T, total Outcome, histories int64, workload Work
 	// Few kinds of history resend writes, so a short run with new seeds may have no resend by chance.
 	hasFixedSeeds := os.Getenv("CARTWHEEL_TEST_SEED") == ""
 	mustResend := hasAllKinds && (hasFixedSeeds || histories >= 30)
-	if total.Acknowledged == 0 || !onlyRecovery && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && mustResend {
-		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
+	if mustResend && total.Resent == 0 {
+		t.Error("the histories tested too little: no write was resent")
+	}
+
+	lacksReads := total.Compared == 0 || total.Listings <= total.FailedListings/10
+	if total.Acknowledged == 0 || lacksReads && !onlyRecovery {
+		t.Error("the histories tested too little: no write was acknowledged, no read followed a write, or almost all listings failed")
 	}
 	if workload == Mixed && histories >= 30 && !onlyRecovery && min(total.Replaced, total.Woken, total.Abandoned["kept"]) == 0 {
 		t.Error("no write without a context, none without a request id, or none at a paused node, was checked against late attempts")
