@@ -24,7 +24,7 @@ TIMEOUT = 120
 
 def setting(name: str) -> str:
     if name not in os.environ:
-        raise unittest.SkipTest(f"{name} is not set; run go test ./internal/testkit/e2e/clients")
+        raise unittest.SkipTest(f"{name} is not set; run go test ./internal/testkit/e2e/clientpackages")
     return os.environ[name]
 
 

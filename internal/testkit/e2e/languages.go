@@ -37,6 +37,11 @@ func RequireNodeJS(t *testing.T) {
 	}
 }
 
+// ClientEnvironment lets Python import the client from the repository, without writing files there.
+func (l *Lab) ClientEnvironment() []string {
+	return append(l.Environment(), "PYTHONPATH="+filepath.Join(l.Root, "clients/python/src"), "PYTHONDONTWRITEBYTECODE=1")
+}
+
 // UserProxies returns the variables that give a command the user's proxy settings back, so that it can download packages.
 func UserProxies() []string {
 	return []string{"NO_PROXY=" + os.Getenv("NO_PROXY"), "no_proxy=" + os.Getenv("no_proxy")}

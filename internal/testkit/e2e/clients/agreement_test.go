@@ -93,7 +93,7 @@ func runProgram(t *testing.T, program string, args ...string) outcome {
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = clientEnvironment()
+	cmd.Env = lab.ClientEnvironment()
 	output, err := cmd.CombinedOutput()
 	return outcome{err != nil, string(output)}
 }

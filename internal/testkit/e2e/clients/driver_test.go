@@ -139,7 +139,7 @@ func (l language) startDriver(t *testing.T, bucket string, endpoints []string) *
 		return &driver{t: t, bucket: bucket, send: g.send}
 	}
 	cmd := exec.CommandContext(ctx, l.interpreter, slices.Concat([]string{filepath.Join(lab.Root, l.program)}, l.flags, endpoints)...)
-	cmd.Env = clientEnvironment()
+	cmd.Env = lab.ClientEnvironment()
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
 	must(t, err)
@@ -155,11 +155,6 @@ func (l language) startDriver(t *testing.T, bucket string, endpoints []string) *
 		}
 		return r
 	}}
-}
-
-// clientEnvironment lets Python import the client from the repository, without writing files there.
-func clientEnvironment() []string {
-	return append(lab.Environment(), "PYTHONPATH="+filepath.Join(lab.Root, "clients/python/src"), "PYTHONDONTWRITEBYTECODE=1")
 }
 
 // try returns the reply to a request, which may be an error.

@@ -1,10 +1,8 @@
 // Package clients tests the Go, Python and JavaScript clients against real clusters. All clients run the same table of
-// scenarios, which is in scenarios_test.go. The package also runs the tests that the Python and JavaScript packages have of their own.
+// scenarios, which is in scenarios_test.go.
 package clients
 
 import (
-	"regexp"
-	"strings"
 	"testing"
 
 	"cartwheel/client"
@@ -35,15 +33,6 @@ func newGoClient(t *testing.T, endpoints []string) *client.Client {
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c
-}
-
-// reportFailedCases gives each failure in the output of another language's test runner its own message, because the summary of a
-// test run shows only the start of each message. The groups of the pattern match the name of a case and its error.
-func reportFailedCases(t *testing.T, output []byte, pattern string) {
-	t.Helper()
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(output), -1) {
-		t.Errorf("%s\n%s", match[1], strings.Join(strings.Fields(match[2]), " "))
-	}
 }
 
 func must(t *testing.T, err error) {

@@ -1,4 +1,4 @@
-package clients
+package clientpackages
 
 import (
 	"context"
@@ -24,7 +24,9 @@ func TestGuides(t *testing.T) {
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	pages, err := fs.Glob(os.DirFS(lab.Root), "docs/develop/*.md")
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	text := lab.ReadFile(t, clientsPage)
 	for _, page := range pages {
 		if page == clientsPage {
@@ -94,7 +96,7 @@ func checkOutput(t *testing.T, program, dir string, command ...string) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir = filepath.Join(lab.Root, dir)
-	cmd.Env = append(clientEnvironment(), "CGO_ENABLED=0")
+	cmd.Env = append(lab.ClientEnvironment(), "CGO_ENABLED=0")
 	cmd.Stderr = t.Output()
 	cmd.WaitDelay = e2e.OutputWaitDelay
 	out, err := cmd.Output()

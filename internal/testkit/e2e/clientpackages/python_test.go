@@ -1,4 +1,4 @@
-package clients
+package clientpackages
 
 import (
 	"context"
@@ -20,7 +20,7 @@ func TestPython(t *testing.T) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "python3", "-m", "unittest", "discover", "--verbose")
 	cmd.Dir = filepath.Join(lab.Root, "clients/python/tests")
-	cmd.Env = append(clientEnvironment(), clusters...)
+	cmd.Env = append(lab.ClientEnvironment(), clusters...)
 	out, err := cmd.CombinedOutput()
 	// After a skipped test, the last line has more than "OK".
 	passed := regexp.MustCompile(`\nRan ([1-9]\d*) tests .*\n\nOK\n`).FindSubmatch(out)

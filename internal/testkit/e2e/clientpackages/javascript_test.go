@@ -1,4 +1,4 @@
-package clients
+package clientpackages
 
 import (
 	"context"
@@ -15,7 +15,9 @@ func TestJavaScriptPackage(t *testing.T) {
 	e2e.RequireNodeJS(t)
 	clusters := lab.StartPackageClusters(t)
 	files, err := filepath.Glob(filepath.Join(lab.Root, "clients/js/test/*.test.js"))
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.LongTimeout)
 	defer cancel()
