@@ -52,8 +52,14 @@ func (w Write) claimKey(partitionOf func(name string) uint16) ring.Key {
 	}
 }
 
-// appliedMark is the value that replaces the claims of an acknowledged write. A claim has an empty value.
-const appliedMark = "applied"
+// Mark is the value that replaces the claims of an acknowledged write. A claim has an empty value.
+type Mark string
+
+// A mark says which owners have acknowledged the write. These values are part of the stored format.
+const (
+	OnMajority Mark = "applied"
+	OnMinority Mark = "applied by a minority" // at least one owner, or the majority of only one zone
+)
 
 // History is what the claims say about the other attempts of a write.
 type History struct {
@@ -61,6 +67,8 @@ type History struct {
 	Since int64
 	// WasApplied says that another attempt has been acknowledged.
 	WasApplied bool
+	// MayBeOnMinority says that a read of a majority of the owners can miss that acknowledged attempt.
+	MayBeOnMinority bool
 }
 
 // longAgo is the Since of an applied write, whose mark has replaced the times of its claims.
@@ -69,8 +77,11 @@ const longAgo = 1
 // historyOf evaluates the siblings of o for the attempt whose own claim has the given request id.
 func historyOf(o vclock.Object, own vclock.RequestID, now time.Time) (h History) {
 	for _, s := range otherClaims(o, own, now) {
-		if string(s.Value) == appliedMark {
+		switch Mark(s.Value) {
+		case OnMajority:
 			return History{Since: longAgo, WasApplied: true}
+		case OnMinority:
+			h = History{Since: longAgo, WasApplied: true, MayBeOnMinority: true}
 		}
 
 		// The node that has stored that attempt may have a slower clock than the node that has stored its claim.

@@ -164,10 +164,10 @@ func (c *Claim) seen() vclock.Object {
 
 // MarkApplied records that the write has been acknowledged, if possible in the background. If the mark is lost, a retry
 // only needs the proof for timed ids.
-func (c *Claim) MarkApplied() {
+func (c *Claim) MarkApplied(value Mark) {
 	s := c.service
 	mark := func() {
-		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: []byte(appliedMark), Expiry: s.expiry()})
+		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: []byte(value), Expiry: s.expiry()})
 	}
 
 	select {

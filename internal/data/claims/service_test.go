@@ -90,7 +90,7 @@ func TestMarkLastsForAPeriodAfterTheAcknowledgement(t *testing.T) {
 				s.Close()
 			}
 			time.Sleep(time.Hour)
-			claim.MarkApplied()
+			claim.MarkApplied(OnMajority)
 			synctest.Wait()
 
 			time.Sleep(Period - time.Second)
@@ -124,7 +124,7 @@ func TestAttemptNeedsBothItsClaimAndItsRead(t *testing.T) {
 	} {
 		runWithService(t, func(t *testing.T, s *Service, c *fakecluster.Cluster) {
 			if test.wasApplied {
-				mustClaim(t, s).MarkApplied()
+				mustClaim(t, s).MarkApplied(OnMajority)
 				synctest.Wait()
 			}
 			if test.putErr != nil {
@@ -166,7 +166,7 @@ func TestLimitRefusesOnlyClaims(t *testing.T) {
 	}{
 		"a claim below the limit": {name: namePrefix, count: limit - 1},
 		"a claim at the limit":    {name: namePrefix, count: limit, isRefused: true},
-		"a mark":                  {name: namePrefix, count: limit, write: vclock.Write{Value: []byte(appliedMark)}},
+		"a mark":                  {name: namePrefix, count: limit, write: vclock.Write{Value: []byte(OnMajority)}},
 		"a release":               {name: namePrefix, count: limit, write: vclock.Write{Deleted: true}},
 		"a client's empty value":  {name: testWrite.Key.Name(), count: limit},
 	} {

@@ -95,7 +95,9 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	switch {
 	case !mustStore:
 	case op.isAcknowledged(err):
-		claim.MarkApplied()
+		if mark := op.describeAcknowledgement(history).mark(); mark != "" {
+			claim.MarkApplied(mark)
+		}
 	case !op.mayBeStored(err):
 		claim.Release()
 	}

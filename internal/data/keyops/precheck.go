@@ -200,6 +200,9 @@ func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.Ge
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && read.Reasons.Has(quorum.ForRetry) {
 		missed.R1Suffices = false // The plan would raise r=1 to a majority again.
 	}
+	if err == nil && op.mayHaveMissedMarkedWrite(got) {
+		got, err = op.confirmMarkedWrite(ctx, *read, got)
+	}
 	got.Did = got.Did || op.history.WasApplied
 	op.readFellShort = op.readFellShort || got.Receipt.FellShort
 	op.hasReadMajority = err == nil && read.Reasons.Has(quorum.ForRetry) && (read.R.IsZoned() || !op.Options.WritesLocally())

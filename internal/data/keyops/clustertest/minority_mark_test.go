@@ -1,0 +1,100 @@
+package clustertest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/claims"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/storage"
+)
+
+// The law: the receipt of a retry is true, even if an earlier attempt was acknowledged by fewer owners than the retry asks for.
+
+func (w timedWrite) withQuery(query string) timedWrite {
+	w.path += query
+	return w
+}
+
+// leaveOnOneOwner has the first owner acknowledge the write while it is cut off. The other owners get only the write's mark.
+func (c *stagedCluster) leaveOnOneOwner(w timedWrite) {
+	c.AwaitInSync(c.nodes)
+	c.CutApart(c.nodes[:1], c.nodes[1:])
+	c.AwaitDown(c.nodes[:1], c.nodes[1:]...)
+	c.AwaitDown(c.nodes[1:], c.nodes[0])
+
+	w.withQuery("?r=1&w=1").send(204, c.owners[0], 1)
+	time.Sleep(time.Second) // The mark is stored in the background.
+
+	for name, mark := range nodetest.MergedObjects(c.owners[0]) {
+		if !claims.IsClaim(name) {
+			continue
+		}
+		for _, owner := range c.owners[1:] {
+			done := make(chan error, 1)
+			owner.Store.Merge(storage.Merge{Key: storage.Key{Name: name}, Object: mark, Done: func(err error) { done <- err }})
+			nodetest.Must(c.T, <-done)
+		}
+	}
+}
+
+func (c *stagedCluster) wantOneReplicaInReceipt(w timedWrite, at *nodetest.Node) {
+	c.T.Helper()
+	receipt := at.Want(204, w.method, "/v1"+w.path+"?w=1", w.body, w.headers...).Header.Get("X-Cartwheel-Receipt")
+	if !strings.Contains(receipt, "replicas=1") {
+		c.T.Errorf("the retry with w=1 has the receipt %q", receipt)
+	}
+}
+
+func TestRetryIsNotAcknowledgedForOwnersThatLackTheWrite(t *testing.T) {
+	forEachUntimedWrite(t, func(c *stagedCluster, _ sentOnceCase, w timedWrite) {
+		if w.method == "DELETE" { // Without a context, the delete would need a majority.
+			_, context := c.read(c.owners[0], w.path)
+			w.headers = nodetest.WithHeaders(w.headers, "X-Cartwheel-Context", context)
+		}
+		c.leaveOnOneOwner(w)
+		written, _ := c.read(c.owners[0], w.path+"?r=1")
+
+		w.send(503, c.owners[1], 2)
+		c.wantOneReplicaInReceipt(w, c.owners[1])
+		time.Sleep(time.Second) // The mark that this retry leaves must not promise more than the first one.
+		w.send(503, c.other, 3)
+
+		c.Net.HealAll()
+		c.AwaitUp(c.nodes...)
+		w.send(204, c.owners[1], 4)
+
+		c.owners[0].Stop()
+		c.wantValues(c.owners[2], w.path, written)
+	})
+}
+
+// After a retry has reached all owners, or a first attempt has reached a majority, a replay needs only a majority.
+func TestForgottenWriteIsRecognizedWithoutOneOwner(t *testing.T) {
+	for name, query := range map[string]string{"a majority": "", "one owner": "?w=1"} {
+		t.Run(name, func(t *testing.T) {
+			forEachUntimedWrite(t, func(c *stagedCluster, kind sentOnceCase, w timedWrite) {
+				w.withQuery(query).send(204, c.owners[0], 0)
+				c.buryWrite(kind)
+				c.restartAllOwners()
+
+				if query != "" {
+					w.send(204, c.owners[1], 0)
+					time.Sleep(time.Second) // The mark is stored in the background.
+				}
+				c.owners[0].Stop()
+
+				c.replayWithEachQuorum(w)
+				c.wantValues(c.owners[2], w.path, kind.want)
+			})
+		})
+	}
+}
+
+// replayWithEachQuorum checks that a replay with w=1 does not weaken the mark for the next replay.
+func (c *stagedCluster) replayWithEachQuorum(w timedWrite) {
+	w.withQuery("?w=1").send(204, c.owners[1], 0)
+	time.Sleep(time.Second)
+	w.send(204, c.owners[2], 0)
+}
