@@ -52,24 +52,28 @@ func (w Write) claimKey(partitionOf func(name string) uint16) ring.Key {
 	}
 }
 
-// Mark is the value that replaces the claims of an acknowledged write. A claim has an empty value.
-type Mark string
+// A Mark replaces the claims of an acknowledged write, and says which nodes have acknowledged it. It is stored as one byte,
+// whereas a claim has an empty value.
+type Mark byte
 
-// A mark says which owners have acknowledged the write. These values are part of the stored format.
+// These values are part of the stored format. A greater mark promises more.
 const (
-	OnMajority Mark = "applied"
-	OnMinority Mark = "applied by a minority" // at least one owner, or the majority of only one zone
+	OnFallbacks Mark = iota + 1 // no owner
+	OnMinority                  // at least one owner
+	OnOneZone                   // a majority of the owners in some zone
+	OnMajority                  // a majority of all owners
 )
 
 // History is what the claims say about the other attempts of a write.
 type History struct {
 	// Since is a time, in Unix milliseconds, before which no other attempt was stored. It is 0 if no other attempt is known.
 	Since int64
-	// WasApplied says that another attempt has been acknowledged.
-	WasApplied bool
-	// MayBeOnMinority says that a read of a majority of the owners can miss that acknowledged attempt.
-	MayBeOnMinority bool
+	// Mark is the greatest mark of the acknowledged attempts, or 0.
+	Mark Mark
 }
+
+// WasApplied reports whether another attempt has been acknowledged.
+func (h History) WasApplied() bool { return h.Mark != 0 }
 
 // longAgo is the Since of an applied write, whose mark has replaced the times of its claims.
 const longAgo = 1
@@ -77,11 +81,9 @@ const longAgo = 1
 // historyOf evaluates the siblings of o for the attempt whose own claim has the given request id.
 func historyOf(o vclock.Object, own vclock.RequestID, now time.Time) (h History) {
 	for _, s := range otherClaims(o, own, now) {
-		switch Mark(s.Value) {
-		case OnMajority:
-			return History{Since: longAgo, WasApplied: true}
-		case OnMinority:
-			h = History{Since: longAgo, WasApplied: true, MayBeOnMinority: true}
+		if len(s.Value) > 0 {
+			h = History{Since: longAgo, Mark: max(h.Mark, Mark(s.Value[0]))}
+			continue
 		}
 
 		// The node that has stored that attempt may have a slower clock than the node that has stored its claim.

@@ -22,9 +22,9 @@ func TestHistoryOf(t *testing.T) {
 
 	ownClaim, mark, expiredMark, released := claim(0), claim(time.Minute), claim(Period), claim(time.Hour)
 	ownClaim.RequestID, released.Deleted = own, true
-	mark.Value, expiredMark.Value = []byte(OnMajority), []byte(OnMajority)
+	mark.Value, expiredMark.Value = []byte{byte(OnMajority)}, []byte{byte(OnMajority)}
 	weakMark := claim(time.Second)
-	weakMark.Value = []byte(OnMinority)
+	weakMark.Value = []byte{byte(OnMinority)}
 
 	for name, test := range map[string]struct {
 		siblings []vclock.Sibling
@@ -36,9 +36,9 @@ func TestHistoryOf(t *testing.T) {
 		"expired siblings":          {siblings: []vclock.Sibling{claim(Period), expiredMark}},
 		"a claim before its expiry": {[]vclock.Sibling{claim(Period - time.Millisecond)}, since(Period - time.Millisecond)},
 		"the earliest claim counts": {[]vclock.Sibling{claim(time.Minute), claim(time.Hour), claim(time.Second)}, since(time.Hour)},
-		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, WasApplied: true}},
-		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, WasApplied: true, MayBeOnMinority: true}},
-		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, WasApplied: true}},
+		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, Mark: OnMajority}},
+		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, Mark: OnMinority}},
+		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, Mark: OnMajority}},
 	} {
 		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, now); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)

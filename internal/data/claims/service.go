@@ -136,7 +136,7 @@ func (c *Claim) Wait() (History, error) {
 	c.calls.Wait()
 
 	history := historyOf(c.seen(), c.put.RequestID, c.service.cfg.Clock.Now())
-	if history.WasApplied {
+	if history.WasApplied() {
 		return history, nil // The attempt will not be applied, so it needs no claim.
 	}
 
@@ -167,7 +167,7 @@ func (c *Claim) seen() vclock.Object {
 func (c *Claim) MarkApplied(value Mark) {
 	s := c.service
 	mark := func() {
-		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: []byte(value), Expiry: s.expiry()})
+		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: []byte{byte(value)}, Expiry: s.expiry()})
 	}
 
 	select {

@@ -94,7 +94,7 @@ func TestMarkLastsForAPeriodAfterTheAcknowledgement(t *testing.T) {
 			synctest.Wait()
 
 			time.Sleep(Period - time.Second)
-			wantHistory(t, s, History{Since: longAgo, WasApplied: true})
+			wantHistory(t, s, History{Since: longAgo, Mark: OnMajority})
 			if siblings := c.Records[claim.put.Key.Name()].Object.Siblings; len(siblings) != 1 {
 				t.Errorf("the mark has left %d siblings", len(siblings))
 			}
@@ -166,7 +166,7 @@ func TestLimitRefusesOnlyClaims(t *testing.T) {
 	}{
 		"a claim below the limit": {name: namePrefix, count: limit - 1},
 		"a claim at the limit":    {name: namePrefix, count: limit, isRefused: true},
-		"a mark":                  {name: namePrefix, count: limit, write: vclock.Write{Value: []byte(OnMajority)}},
+		"a mark":                  {name: namePrefix, count: limit, write: vclock.Write{Value: []byte{byte(OnMajority)}}},
 		"a release":               {name: namePrefix, count: limit, write: vclock.Write{Deleted: true}},
 		"a client's empty value":  {name: testWrite.Key.Name(), count: limit},
 	} {

@@ -95,9 +95,7 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	switch {
 	case !mustStore:
 	case op.isAcknowledged(err):
-		if mark := op.describeAcknowledgement(history).mark(); mark != "" {
-			claim.MarkApplied(mark)
-		}
+		claim.MarkApplied(max(history.Mark, op.markOfAcknowledgement()))
 	case !op.mayBeStored(err):
 		claim.Release()
 	}

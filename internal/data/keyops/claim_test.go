@@ -113,7 +113,7 @@ func TestClaimsFollowTheOutcomesOfTheAttempts(t *testing.T) {
 	failPuts(f.Cluster, quorum.ErrTimeout)
 	put().wantError(quorum.ErrTimeout)
 	unknown := historyOf(put())
-	if unknown.Since == 0 || unknown.WasApplied || f.Puts[1].Since != 0 {
+	if unknown.Since == 0 || unknown.WasApplied() || f.Puts[1].Since != 0 {
 		t.Fatalf("an attempt with an unknown outcome has left %+v", unknown)
 	}
 
@@ -122,7 +122,7 @@ func TestClaimsFollowTheOutcomesOfTheAttempts(t *testing.T) {
 	if retry := f.Puts[2]; len(f.Puts) != 3 || retry.Since != unknown.Since || retry.Attempt != 2 || retry.Timeout > f.Puts[1].Timeout+time.Second {
 		t.Errorf("the retry was sent as %+v", f.Puts[2:])
 	}
-	if !historyOf(put()).WasApplied {
+	if !historyOf(put()).WasApplied() {
 		t.Error("the acknowledged attempt has left no mark")
 	}
 }

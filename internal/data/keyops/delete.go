@@ -46,7 +46,7 @@ func (op *Op) delete(ctx context.Context) error {
 	del.Since = op.retriesSince
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
-	op.Result.Receipt = done.Receipt
+	op.Result.Receipt, op.deleteReceipt = done.Receipt, done.Receipt
 	switch {
 	case err != nil:
 		return err

@@ -1,6 +1,7 @@
 package keyops
 
 import (
+	"cmp"
 	"context"
 
 	"cartwheel/internal/data/claims"
@@ -15,51 +16,41 @@ import (
 //
 // If the retry succeeded, a read of n2 and n3 would miss a write that two owners have supposedly acknowledged.
 
-// acknowledgement holds the facts about an acknowledged attempt on which its mark depends.
-type acknowledgement struct {
-	receipt        quorum.Receipt
-	earlier        claims.History
-	isLinearizable bool
-	countsOneZone  bool
-}
-
-func (op *Op) describeAcknowledgement(earlier claims.History) acknowledgement {
-	return acknowledgement{
-		receipt:        op.Result.Receipt,
-		earlier:        earlier,
-		isLinearizable: op.Kind != OrdinaryType,
-		countsOneZone:  op.Options.CountsOneZone(op.Bucket.PerZone),
-	}
-}
-
-// mark returns "" if only fallback nodes have the write. No read of the owners could confirm such a write, so it keeps its claim.
-func (a acknowledgement) mark() claims.Mark {
-	wasOnMajority := a.earlier.WasApplied && !a.earlier.MayBeOnMinority
-	isOnMajority := a.receipt.HasOwnerMajority() && !a.countsOneZone
+// markOfAcknowledgement returns the mark for an attempt that has been acknowledged.
+func (op *Op) markOfAcknowledgement() claims.Mark {
+	receipt := cmp.Or(op.deleteReceipt, op.Result.Receipt)
 
 	switch {
-	case a.isLinearizable, wasOnMajority, isOnMajority:
-		return claims.OnMajority
-	case a.receipt.Primaries > 0:
+	case op.Kind != OrdinaryType:
+		return claims.OnMajority // A linearizable write always has a majority.
+	case receipt.Primaries == 0:
+		return claims.OnFallbacks
+	case !receipt.HasOwnerMajority():
 		return claims.OnMinority
+	case op.countsOneZone():
+		return claims.OnOneZone
 	}
-	return ""
+	return claims.OnMajority
 }
 
-// mayHaveMissedMarkedWrite reports whether the acknowledged attempt may be only on the owners that a read has left out.
+func (op *Op) countsOneZone() bool { return op.Options.CountsOneZone(op.Bucket.PerZone) }
+
+// mayHaveMissedMarkedWrite reports whether the acknowledged attempt may be only on the nodes that a precheck has left out.
 func (op *Op) mayHaveMissedMarkedWrite(got quorum.GetResult) bool {
-	return op.history.MayBeOnMinority && !op.hasFoundAttempt(got)
+	overlapsWithWrite := op.history.Mark == claims.OnMajority && !op.countsOneZone()
+	return op.history.WasApplied() && !overlapsWithWrite && !op.hasFoundAttempt(got)
 }
 
 func (op *Op) hasFoundAttempt(got quorum.GetResult) bool {
 	return got.Did || op.hasAppliedRequest(got.Object) || got.Object.Replaced(op.RequestID)
 }
 
-// confirmMarkedWrite repeats such a read with all owners, and thereby repairs those that lack the write. A retry that accepts
+// confirmMarkedWrite repeats such a precheck with all owners, and thereby repairs those that lack the write. A retry that accepts
 // one replica needs only the mark.
 func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
-	if w := op.plannedWrite(); w.AcceptsOneOwner() {
-		got.Receipt = got.Receipt.OfOneOwner()
+	isOnOwner := op.history.Mark >= claims.OnMinority
+	if w := op.plannedWrite(); w.AcceptsOneReplica(isOnOwner) {
+		got.Receipt = got.Receipt.OfOneReplica(isOnOwner)
 		return got, nil
 	}
 
@@ -68,15 +59,17 @@ func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got 
 	if err != nil {
 		return wide, err
 	}
+	op.advanceSession(wide.Object)
 
-	isConfirmed := !wide.Receipt.FellShort || op.hasFoundAttempt(wide)
+	// A sloppy read with r=all has no wanted owners, and the counts of a local receipt cover only one zone.
+	hasAllOwners := !wide.Receipt.FellShort && wide.Receipt.Primaries >= wide.Receipt.N
 	wide.Receipt.FellShort = got.Receipt.FellShort
-	if isConfirmed {
+	if op.hasFoundAttempt(wide) || hasAllOwners && isOnOwner {
 		return wide, nil
 	}
 
-	// A local write has chosen not to depend on the other zones.
-	if op.Options.CountsOneZone(op.Bucket.PerZone) {
+	// A local write has chosen not to depend on the other zones, and its own zone has probably just forgotten the attempt.
+	if op.countsOneZone() && op.history.Mark >= claims.OnOneZone {
 		op.warn(shortRetryWarning)
 		return wide, nil
 	}

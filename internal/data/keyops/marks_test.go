@@ -11,76 +11,109 @@ import (
 	"cartwheel/vclock"
 )
 
+var localQuorum = quorum.Options{W: quorum.LevelLocalQuorum}
+
+func receiptOf(owners, fallbacks int) quorum.Receipt {
+	return quorum.Receipt{Replicas: owners + fallbacks, Primaries: owners, Fallbacks: fallbacks, N: 3}
+}
+
 func TestMarkOfAnAcknowledgement(t *testing.T) {
-	owners := func(count int) quorum.Receipt { return quorum.Receipt{Replicas: 2, Primaries: count, N: 3} }
-	onMajority := claims.History{WasApplied: true}
-	onMinority := claims.History{WasApplied: true, MayBeOnMinority: true}
+	result := func(owners, fallbacks int) Result { return Result{View: View{Receipt: receiptOf(owners, fallbacks)}} }
 
 	for name, test := range map[string]struct {
-		acknowledgement
+		op   Op
 		want claims.Mark
 	}{
-		"a majority":                 {acknowledgement{receipt: owners(2)}, claims.OnMajority},
-		"an owner and a fallback":    {acknowledgement{receipt: owners(1)}, claims.OnMinority},
-		"only fallback nodes":        {acknowledgement{receipt: owners(0)}, ""},
-		"the majority of one zone":   {acknowledgement{receipt: owners(2), countsOneZone: true}, claims.OnMinority},
-		"a linearizable write":       {acknowledgement{isLinearizable: true}, claims.OnMajority},
-		"one owner after a majority": {acknowledgement{receipt: owners(1), earlier: onMajority}, claims.OnMajority},
-		"one owner after a minority": {acknowledgement{receipt: owners(1), earlier: onMinority}, claims.OnMinority},
-		"a majority after one owner": {acknowledgement{receipt: owners(2), earlier: onMinority}, claims.OnMajority},
+		"a majority":               {Op{Result: result(2, 0)}, claims.OnMajority},
+		"an owner and a fallback":  {Op{Result: result(1, 1)}, claims.OnMinority},
+		"only fallback nodes":      {Op{Result: result(0, 2)}, claims.OnFallbacks},
+		"the majority of one zone": {Op{Result: result(2, 0), Options: localQuorum}, claims.OnOneZone},
+		"a minority of one zone":   {Op{Result: result(1, 1), Options: localQuorum}, claims.OnMinority},
+		"a linearizable write":     {Op{Kind: ConsistentType}, claims.OnMajority},
+		"a delete of nothing":      {Op{Result: result(2, 0), deleteReceipt: receiptOf(1, 0)}, claims.OnMinority},
 	} {
-		if got := test.mark(); got != test.want {
-			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		if got := test.op.markOfAcknowledgement(); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
 		}
 	}
 }
 
-func TestRetryAfterTheMarkOfAMinority(t *testing.T) {
-	reply := func(owners int, fellShort bool) quorum.GetResult {
-		return quorum.GetResult{Receipt: quorum.Receipt{Replicas: owners, Primaries: owners, N: 3, FellShort: fellShort}}
-	}
-	found := func(got quorum.GetResult) quorum.GetResult {
-		got.Did = true
-		return got
-	}
-	majority, all, short := reply(2, false), reply(3, false), reply(2, true)
-	oneOwner, twoOwners, local := quorum.Options{W: 1, DW: 1}, quorum.Options{W: 2}, quorum.Options{W: quorum.LevelLocalQuorum}
+func TestWhichReadsMayHaveMissedAMarkedWrite(t *testing.T) {
+	id, marked := vclock.RequestID{1}, vclock.Write{RequestID: vclock.RequestID{1}}.Repeated()
+	current := quorum.GetResult{Object: vclock.Object{Siblings: []vclock.Sibling{{RequestID: id}}}}
+	replaced := quorum.GetResult{Object: vclock.Object{Clock: marked.Context}}
 
 	for name, test := range map[string]struct {
-		options     quorum.Options
-		first, wide quorum.GetResult
-		wideErr     error
-		owners      int // in the receipt
-		err         error
-		warnings    []string
+		mark    claims.Mark
+		options quorum.Options
+		got     quorum.GetResult
+		want    bool
 	}{
-		"the first read finds it":  {options: twoOwners, first: found(majority), wide: all, owners: 2},
-		"all owners reply":         {options: twoOwners, first: majority, wide: all, owners: 3},
-		"the second read finds it": {options: twoOwners, first: majority, wide: found(short), owners: 2},
-		"an owner is missing":      {options: twoOwners, first: majority, wide: short, err: errRetryUnconfirmed},
-		"the second read fails":    {options: twoOwners, first: majority, wideErr: quorum.ErrTimeout, err: quorum.ErrTimeout},
-		"one owner is enough":      {options: oneOwner, first: majority, wide: short, owners: 1},
-		"dw needs two":             {options: quorum.Options{W: 1, DW: 2}, first: majority, wide: short, err: errRetryUnconfirmed},
-		"pw needs two":             {options: quorum.Options{W: 1, PW: 2}, first: majority, wide: short, err: errRetryUnconfirmed},
-		"another zone is missing":  {options: local, first: majority, wide: short, owners: 2, warnings: []string{shortRetryWarning}},
+		"no mark":                   {},
+		"a minority":                {mark: claims.OnMinority, want: true},
+		"one zone":                  {mark: claims.OnOneZone, want: true},
+		"a majority":                {mark: claims.OnMajority},
+		"a majority and one zone":   {mark: claims.OnMajority, options: localQuorum, want: true},
+		"the write is current":      {mark: claims.OnMinority, got: current},
+		"the key remembers its id":  {mark: claims.OnMinority, got: replaced},
+		"an owner remembers its id": {mark: claims.OnMinority, got: quorum.GetResult{Did: true}},
+	} {
+		op := Op{RequestID: id, Options: test.options, history: claims.History{Mark: test.mark}}
+		if got := op.mayHaveMissedMarkedWrite(test.got); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestConfirmationOfAMarkedWrite(t *testing.T) {
+	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOneZone
+	all, sloppy := quorum.GetResult{Receipt: receiptOf(3, 0)}, quorum.GetResult{Receipt: receiptOf(2, 1)}
+	short := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, FellShort: true}}
+	ownZone := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 3, Primaries: 3, N: 3, FellShort: true}}
+	found := quorum.GetResult{Receipt: short.Receipt, Did: true}
+	one, two := quorum.Options{W: 1, DW: 1, Sloppy: true}, quorum.Options{W: 2}
+
+	for name, test := range map[string]struct {
+		mark    claims.Mark
+		options quorum.Options
+		wide    quorum.GetResult
+		wideErr error
+
+		want     quorum.Receipt
+		err      error
+		warnings []string
+	}{
+		"all owners reply":           {mark: minority, options: two, wide: all, want: receiptOf(3, 0)},
+		"the second read finds it":   {mark: fallbacks, options: two, wide: found, want: receiptOf(2, 0)},
+		"an owner is missing":        {mark: zone, options: two, wide: short, err: errRetryUnconfirmed},
+		"a fallback node stands in":  {mark: minority, options: two, wide: sloppy, err: errRetryUnconfirmed},
+		"only a hint may have it":    {mark: fallbacks, options: two, wide: all, err: errRetryUnconfirmed},
+		"the second read fails":      {mark: minority, options: two, wideErr: quorum.ErrTimeout, err: quorum.ErrTimeout},
+		"one owner is enough":        {mark: minority, options: quorum.Options{W: 1, PW: 1}, want: receiptOf(1, 0)},
+		"one fallback is enough":     {mark: fallbacks, options: one, want: receiptOf(0, 1)},
+		"pw needs an owner":          {mark: fallbacks, options: quorum.Options{W: 1, PW: 1, Sloppy: true}, wide: all, err: errRetryUnconfirmed},
+		"a strict quorum does too":   {mark: fallbacks, options: quorum.Options{W: 1}, wide: all, err: errRetryUnconfirmed},
+		"dw needs two":               {mark: minority, options: quorum.Options{W: 1, DW: 2}, wide: short, err: errRetryUnconfirmed},
+		"node_confirms needs two":    {mark: minority, options: quorum.Options{W: 1, NodeConfirms: 2}, wide: short, err: errRetryUnconfirmed},
+		"another zone is missing":    {mark: zone, options: localQuorum, wide: ownZone, want: receiptOf(3, 0), warnings: []string{shortRetryWarning}},
+		"no zone has had its quorum": {mark: minority, options: localQuorum, wide: ownZone, err: errRetryUnconfirmed},
 	} {
 		f := newFixture(t, ring.DefaultType)
 		f.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
 			if r.WantedR == quorum.LevelAll {
 				return test.wide, test.wideErr
 			}
-			return test.first, nil
+			return quorum.GetResult{Receipt: receiptOf(2, 0)}, nil
 		}
 		op := f.op(Put, "1")
-		op.Options, op.RequestID = test.options, vclock.RequestID{1}
-		op.history = claims.History{WasApplied: true, MayBeOnMinority: true}
+		op.Options, op.RequestID, op.history = test.options, vclock.RequestID{1}, claims.History{Mark: test.mark}
 
 		read := op.planRead(quorum.ForRetry)
 		got, err := op.runRead(t.Context(), &read)
 		if !errors.Is(err, test.err) || !slices.Equal(op.Result.Warnings, test.warnings) {
 			t.Errorf("%s: got the error %v and the warnings %q", name, err, op.Result.Warnings)
 		}
-		if err == nil && (got.Receipt.Primaries != test.owners || op.readFellShort) {
+		if err == nil && got.Receipt != test.want {
 			t.Errorf("%s: got the receipt %+v", name, got.Receipt)
 		}
 	}

@@ -18,7 +18,7 @@ func (op *Op) describeWrite() quorum.ReceivedWrite {
 		HasConditions:        op.Conditional,
 		HasRequestID:         op.RequestID != vclock.RequestID{},
 		HasIdempotencyKey:    op.IdempotencyKey != "",
-		WasApplied:           op.history.WasApplied,
+		WasApplied:           op.history.WasApplied(),
 		IsCertainRetry:       attempt.Of(op.Attempt) == attempt.CertainRetry,
 		AsksToReplace:        op.Replace,
 		LacksRequiredContext: op.Bucket.RequireContext && !op.HasContext && len(op.Context) == 0,
@@ -60,7 +60,7 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	switch {
 	case err != nil && op.describeWrite().MayRepeatPost():
 		return writeNew, got, errRetryUnconfirmed
-	case err != nil && read.Tolerates(err) && !op.history.WasApplied:
+	case err != nil && read.Tolerates(err) && !op.history.WasApplied():
 		reliesOnOwner := why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy
 		if reliesOnOwner {
 			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
@@ -203,7 +203,7 @@ func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.Ge
 	if err == nil && op.mayHaveMissedMarkedWrite(got) {
 		got, err = op.confirmMarkedWrite(ctx, *read, got)
 	}
-	got.Did = got.Did || op.history.WasApplied
+	got.Did = got.Did || op.history.WasApplied()
 	op.readFellShort = op.readFellShort || got.Receipt.FellShort
 	op.hasReadMajority = err == nil && read.Reasons.Has(quorum.ForRetry) && (read.R.IsZoned() || !op.Options.WritesLocally())
 	return got, err

@@ -110,12 +110,12 @@ func (op *Op) skipSupersededPut(ctx context.Context, value []byte, got quorum.Ge
 	if got.Object.Contradicts(&vclock.Write{RequestID: op.RequestID, ContentType: op.ContentType, Meta: op.Meta, Value: value}) {
 		return &quorum.RefusedError{Reason: quorum.RequestIDReused}
 	}
-	op.Result.Receipt = got.Receipt
 	if op.ReturnBody {
 		if err := op.readResult(ctx); err != nil {
 			return err
 		}
 	}
+	op.Result.Receipt = got.Receipt // The read of the result says nothing about the write.
 	op.warn(replayWarning)
 	return nil
 }

@@ -32,7 +32,7 @@ func (op *Op) update(ctx context.Context) error {
 	put.Update.Precision = op.Bucket.HLLPrecision
 	op.identifyTimedRetry()
 	op.applyIdempotencyKey(purposeUpdate)
-	if op.history.WasApplied {
+	if op.history.WasApplied() {
 		if isSkipped, err := op.skipForgottenUpdate(ctx, t); isSkipped || err != nil {
 			return err
 		}

@@ -41,7 +41,12 @@ func (c *stagedCluster) leaveOnOneOwner(w timedWrite) {
 
 func (c *stagedCluster) wantOneReplicaInReceipt(w timedWrite, at *nodetest.Node) {
 	c.T.Helper()
-	receipt := at.Want(204, w.method, "/v1"+w.path+"?w=1", w.body, w.headers...).Header.Get("X-Cartwheel-Receipt")
+	status, query := 204, ""
+	if w.method == "PUT" {
+		status, query = 200, "&returnbody=true" // The read of the body reaches two owners.
+	}
+
+	receipt := at.Want(status, w.method, "/v1"+w.path+"?w=1"+query, w.body, w.headers...).Header.Get("X-Cartwheel-Receipt")
 	if !strings.Contains(receipt, "replicas=1") {
 		c.T.Errorf("the retry with w=1 has the receipt %q", receipt)
 	}
@@ -60,6 +65,7 @@ func TestRetryIsNotAcknowledgedForOwnersThatLackTheWrite(t *testing.T) {
 		c.wantOneReplicaInReceipt(w, c.owners[1])
 		time.Sleep(time.Second) // The mark that this retry leaves must not promise more than the first one.
 		w.send(503, c.other, 3)
+		w.withQuery("?r=all").send(503, c.other, 3)
 
 		c.Net.HealAll()
 		c.AwaitUp(c.nodes...)
