@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -288,18 +289,24 @@ func TestPeerCallsOfAPut(t *testing.T) {
 		m := startInOrder(env, 3, `{}`)[0]
 		for _, test := range []struct {
 			path    string
-			headers []string
+			headers func(id int) []string
 			want    uint64
 		}{
-			{"/buckets/b/keys/k", []string{"Content-Type", "text/plain"}, 2},
-			{"/v1/buckets/b/keys/k", nil, 3},
-			{"/v1/buckets/b/keys/k", firstAttempt(1), 3},
+			{"/buckets/b/keys/k", func(int) []string { return []string{"Content-Type", "text/plain"} }, 2},
+			{"/v1/buckets/b/keys/k", func(int) []string { return nil }, 3},
+			{"/v1/buckets/b/keys/k", firstAttempt, 3},
 		} {
-			time.Sleep(1370 * time.Millisecond) // The replicas become equal, and no background call coincides with the put.
-			before := m.Transport.Stats().Calls
-			m.Want(204, "PUT", test.path, "1", test.headers...)
-			if got := m.Transport.Stats().Calls - before; got != test.want {
-				t.Errorf("PUT %s with %q made %d calls, want %d", test.path, test.headers, got, test.want)
+			var counts []uint64
+			for id := range 3 {
+				time.Sleep(1370 * time.Millisecond) // The replicas become equal.
+				before := m.Transport.Stats().Calls
+				m.Want(204, "PUT", test.path, "1", test.headers(1+id)...)
+				counts = append(counts, m.Transport.Stats().Calls-before)
+			}
+
+			// Background calls start at random times, so they can coincide with one of the puts.
+			if slices.Sort(counts); counts[0] != test.want || counts[1] != test.want {
+				t.Errorf("PUTs of %s with %q made %d calls, want %d", test.path, test.headers(1), counts, test.want)
 			}
 		}
 	})
