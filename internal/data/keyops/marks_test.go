@@ -118,3 +118,18 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionIncludesWhatTheConfirmationHasFound(t *testing.T) {
+	f := newFixture(t, ring.DefaultType)
+	found := f.op(Put, "newer", returnBody).wantSuccess().Result.Object
+	f.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) {
+		return quorum.GetResult{Object: found, Receipt: receiptOf(3, 0)}, nil
+	}
+
+	op := f.op(Put, "1")
+	op.Session, op.history = new(Session), claims.History{Mark: claims.OnMinority}
+	_, err := op.confirmMarkedWrite(t.Context(), op.planRead(quorum.ForRetry), quorum.GetResult{})
+	if err != nil || !op.Session.next.Covers(found.Siblings[0].Dot) {
+		t.Errorf("the session is %v, and the error is %v", op.Session.next, err)
+	}
+}
