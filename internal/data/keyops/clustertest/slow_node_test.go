@@ -176,8 +176,10 @@ func TestWritesMoveOnFromAnUnansweredPing(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startSlowCluster(env)
+		hearOwners(c.nodes[4])
 		env.Net.Pause(c.nodes[0].Host())
 		defer env.Net.Resume(c.nodes[0].Host())
+		time.Sleep(20 * time.Millisecond) // An owner that has just been heard gets no ping.
 
 		calls := slices.Repeat([]string{"PUT /buckets/lww/keys/", "POST /buckets/b/counters/"}, 20)
 		c.wantWithin(70*time.Millisecond, "at the start of the fault", c.load(1, c.nodes[4:], calls))
