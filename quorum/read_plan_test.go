@@ -39,6 +39,7 @@ func TestPlanRead(t *testing.T) {
 	reads := func(r Level) func(*PlannedWrite) { return func(w *PlannedWrite) { w.R = r } }
 	local := func(w *PlannedWrite) { w.W, w.isLocal = LevelLocalQuorum, true }
 	localRetry := func(w *PlannedWrite) { local(w); w.Attempt = 2 }
+	localReplay := func(w *PlannedWrite) { localRetry(w); w.IsInOwnZone = true }
 	localReadingAll := func(w *PlannedWrite) { local(w); w.R = LevelAll }
 	localByDefault := func(w *PlannedWrite) { w.PerZone = true; w.isLocal = true }
 	retry := func(w *PlannedWrite) { w.Attempt = 2 }
@@ -59,6 +60,7 @@ func TestPlanRead(t *testing.T) {
 		{"a PUT with an id", ForReplacement | ForRetry, nil, "r=quorum, 1s, owners only, repairs first, partial, may miss replicas"},
 		{"a local PUT with an id", ForReplacement | ForRetry, local, "r=local_quorum, 1s, owners only, repairs first, partial, may miss replicas"},
 		{"its retry", ForReplacement | ForRetry, localRetry, "r=each_quorum, 1s, owners only, repairs first, partial, may miss replicas"},
+		{"its replay", ForReplacement | ForRetry, localReplay, "r=local_quorum, 1s, owners only, repairs first, partial, may miss replicas"},
 		{"a delete with an id", ForDeletion | ForRetry, nil, "r=quorum, 1m0s, repairs first"},
 		{"a conditional write with an id", ForCondition | ForRetry, reads(2), "r=quorum, 1m0s, repairs first"},
 		{"an idempotency key and a required context", ForMissingContext | ForRetry, reads(LevelQuorum), "r=quorum, 1m0s, repairs first"},

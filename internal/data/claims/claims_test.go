@@ -25,6 +25,8 @@ func TestHistoryOf(t *testing.T) {
 	mark.Value, expiredMark.Value = []byte{byte(OnMajority)}, []byte{byte(OnMajority)}
 	weakMark := claim(time.Second)
 	weakMark.Value = []byte{byte(OnMinority)}
+	eastMark, westMark := claim(time.Second), claim(time.Second)
+	eastMark.Value, westMark.Value = []byte("\x03east"), []byte("\x03west")
 
 	for name, test := range map[string]struct {
 		siblings []vclock.Sibling
@@ -38,9 +40,11 @@ func TestHistoryOf(t *testing.T) {
 		"the earliest claim counts": {[]vclock.Sibling{claim(time.Minute), claim(time.Hour), claim(time.Second)}, since(time.Hour)},
 		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, Mark: OnMajority}},
 		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, Mark: OnMinority}},
+		"the own zone":              {[]vclock.Sibling{eastMark, westMark}, History{Since: longAgo, Mark: OnOwnZone}},
+		"another zone":              {[]vclock.Sibling{westMark}, History{Since: longAgo, Mark: OnMinority}},
 		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, Mark: OnMajority}},
 	} {
-		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, now); got != test.want {
+		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, "east", now); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}

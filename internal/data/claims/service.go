@@ -59,6 +59,7 @@ func (s *Service) Close() {
 // Claim is the claim of one attempt. Call Wait, and then at most one of MarkApplied and Release.
 type Claim struct {
 	service *Service
+	zone    string // of this node
 	put     quorum.PutRequest
 	calls   sync.WaitGroup
 
@@ -98,6 +99,9 @@ func (s *Service) Find(ctx context.Context, w Write, options quorum.Options) *Cl
 		Key: w.claimKey(view.Ring.Partition), RequestID: vclock.NewRequestID(), Attempt: 1, Expiry: s.expiry(), ReturnBody: true,
 		Options: optionsFor(options, bucket.NVal, bucket.PerZone),
 	}}
+	if view.Self >= 0 {
+		c.zone = view.Ring.Members()[view.Self].Zone
+	}
 
 	c.calls.Add(1)
 	s.cfg.Go(func() {
@@ -135,7 +139,7 @@ var (
 func (c *Claim) Wait() (History, error) {
 	c.calls.Wait()
 
-	history := historyOf(c.seen(), c.put.RequestID, c.service.cfg.Clock.Now())
+	history := historyOf(c.seen(), c.put.RequestID, c.zone, c.service.cfg.Clock.Now())
 	if history.WasApplied() {
 		return history, nil // The attempt will not be applied, so it needs no claim.
 	}
@@ -167,7 +171,7 @@ func (c *Claim) seen() vclock.Object {
 func (c *Claim) MarkApplied(value Mark) {
 	s := c.service
 	mark := func() {
-		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: []byte{byte(value)}, Expiry: s.expiry()})
+		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: value.encode(c.zone), Expiry: s.expiry()})
 	}
 
 	select {

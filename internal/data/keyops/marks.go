@@ -27,17 +27,21 @@ func (op *Op) markOfAcknowledgement() claims.Mark {
 		return claims.OnFallbacks
 	case !receipt.HasOwnerMajority():
 		return claims.OnMinority
-	case op.countsOneZone():
-		return claims.OnOneZone
+	}
+	return op.markOfCountedMajority()
+}
+
+// markOfCountedMajority returns the mark for a majority of the owners that the write's quorums count.
+func (op *Op) markOfCountedMajority() claims.Mark {
+	if op.Options.CountsOneZone(op.Bucket.PerZone) {
+		return claims.OnOwnZone
 	}
 	return claims.OnMajority
 }
 
-func (op *Op) countsOneZone() bool { return op.Options.CountsOneZone(op.Bucket.PerZone) }
-
 // mayHaveMissedMarkedWrite reports whether the acknowledged attempt may be only on the nodes that a precheck has left out.
 func (op *Op) mayHaveMissedMarkedWrite(got quorum.GetResult) bool {
-	overlapsWithWrite := op.history.Mark == claims.OnMajority && !op.countsOneZone()
+	overlapsWithWrite := op.history.Mark == op.markOfCountedMajority()
 	return op.history.WasApplied() && !overlapsWithWrite && !op.hasFoundAttempt(got)
 }
 
@@ -68,10 +72,10 @@ func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got 
 		return wide, nil
 	}
 
-	// A local write has chosen not to depend on the other zones, and its own zone has probably just forgotten the attempt.
-	if op.countsOneZone() && op.history.Mark >= claims.OnOneZone {
-		op.warn(shortRetryWarning)
-		return wide, nil
+	// The hints may have brought the write long ago, in which case a later retry would not find it either.
+	if hasAllOwners && op.mayHaveForgottenAttempt(wide.Object) {
+		op.Result.Outcome = OutcomeUnknown
+		return wide, errForgotten
 	}
 	return wide, errRetryUnconfirmed
 }

@@ -2,8 +2,8 @@ package keyops
 
 import (
 	"errors"
-	"slices"
 	"testing"
+	"time"
 
 	"cartwheel/internal/data/claims"
 	"cartwheel/quorum"
@@ -27,7 +27,7 @@ func TestMarkOfAnAcknowledgement(t *testing.T) {
 		"a majority":               {Op{Result: result(2, 0)}, claims.OnMajority},
 		"an owner and a fallback":  {Op{Result: result(1, 1)}, claims.OnMinority},
 		"only fallback nodes":      {Op{Result: result(0, 2)}, claims.OnFallbacks},
-		"the majority of one zone": {Op{Result: result(2, 0), Options: localQuorum}, claims.OnOneZone},
+		"the majority of one zone": {Op{Result: result(2, 0), Options: localQuorum}, claims.OnOwnZone},
 		"a minority of one zone":   {Op{Result: result(1, 1), Options: localQuorum}, claims.OnMinority},
 		"a linearizable write":     {Op{Kind: ConsistentType}, claims.OnMajority},
 		"a delete of nothing":      {Op{Result: result(2, 0), deleteReceipt: receiptOf(1, 0)}, claims.OnMinority},
@@ -35,6 +35,19 @@ func TestMarkOfAnAcknowledgement(t *testing.T) {
 		if got := test.op.markOfAcknowledgement(); got != test.want {
 			t.Errorf("%s: got %d, want %d", name, got, test.want)
 		}
+	}
+}
+
+func TestMarkOfADeleteOfNothingCountsTheOwnersOfItsTombstone(t *testing.T) {
+	f := newFixture(t, ring.DefaultType)
+	f.storeIDs()
+	f.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+		return quorum.DeleteResult{Receipt: receiptOf(1, 0)}, nil
+	}
+
+	result := f.op(Delete, "", idempotent("k")).wantSuccess().Result
+	if got := historyOf(f.op(Delete, "", idempotent("k"))).Mark; got != claims.OnMinority || !result.NotFound {
+		t.Errorf("the mark is %d after the result %+v", got, result)
 	}
 }
 
@@ -51,7 +64,8 @@ func TestWhichReadsMayHaveMissedAMarkedWrite(t *testing.T) {
 	}{
 		"no mark":                   {},
 		"a minority":                {mark: claims.OnMinority, want: true},
-		"one zone":                  {mark: claims.OnOneZone, want: true},
+		"one zone":                  {mark: claims.OnOwnZone, want: true},
+		"one zone for a local read": {mark: claims.OnOwnZone, options: localQuorum},
 		"a majority":                {mark: claims.OnMajority},
 		"a majority and one zone":   {mark: claims.OnMajority, options: localQuorum, want: true},
 		"the write is current":      {mark: claims.OnMinority, got: current},
@@ -65,12 +79,23 @@ func TestWhichReadsMayHaveMissedAMarkedWrite(t *testing.T) {
 	}
 }
 
+// busyObject returns an object that has had more writes than it remembers.
+func busyObject() vclock.Object {
+	o := vclock.Object{Siblings: []vclock.Sibling{{Time: vclock.TimeOf(time.Now())}}}
+	for i := range byte(16) {
+		o.Clock = append(o.Clock, vclock.Write{RequestID: vclock.RequestID{2, i}}.Repeated().Context...)
+	}
+	return o
+}
+
 func TestConfirmationOfAMarkedWrite(t *testing.T) {
-	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOneZone
+	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOwnZone
 	all, sloppy := quorum.GetResult{Receipt: receiptOf(3, 0)}, quorum.GetResult{Receipt: receiptOf(2, 1)}
 	short := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, FellShort: true}}
 	ownZone := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 3, Primaries: 3, N: 3, FellShort: true}}
 	found := quorum.GetResult{Receipt: short.Receipt, Did: true}
+	forgetful := quorum.GetResult{Receipt: all.Receipt, Object: busyObject()}
+	forgetfulShort := quorum.GetResult{Receipt: short.Receipt, Object: busyObject()}
 	one, two := quorum.Options{W: 1, DW: 1, Sloppy: true}, quorum.Options{W: 2}
 
 	for name, test := range map[string]struct {
@@ -79,9 +104,8 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 		wide    quorum.GetResult
 		wideErr error
 
-		want     quorum.Receipt
-		err      error
-		warnings []string
+		want quorum.Receipt
+		err  error
 	}{
 		"all owners reply":           {mark: minority, options: two, wide: all, want: receiptOf(3, 0)},
 		"the second read finds it":   {mark: fallbacks, options: two, wide: found, want: receiptOf(2, 0)},
@@ -91,12 +115,13 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 		"the second read fails":      {mark: minority, options: two, wideErr: quorum.ErrTimeout, err: quorum.ErrTimeout},
 		"one owner is enough":        {mark: minority, options: quorum.Options{W: 1, PW: 1}, want: receiptOf(1, 0)},
 		"one fallback is enough":     {mark: fallbacks, options: one, want: receiptOf(0, 1)},
+		"the owners may have had it": {mark: fallbacks, options: two, wide: forgetful, err: errForgotten},
+		"the missing owner may know": {mark: fallbacks, options: two, wide: forgetfulShort, err: errRetryUnconfirmed},
 		"pw needs an owner":          {mark: fallbacks, options: quorum.Options{W: 1, PW: 1, Sloppy: true}, wide: all, err: errRetryUnconfirmed},
 		"a strict quorum does too":   {mark: fallbacks, options: quorum.Options{W: 1}, wide: all, err: errRetryUnconfirmed},
 		"dw needs two":               {mark: minority, options: quorum.Options{W: 1, DW: 2}, wide: short, err: errRetryUnconfirmed},
 		"node_confirms needs two":    {mark: minority, options: quorum.Options{W: 1, NodeConfirms: 2}, wide: short, err: errRetryUnconfirmed},
-		"another zone is missing":    {mark: zone, options: localQuorum, wide: ownZone, want: receiptOf(3, 0), warnings: []string{shortRetryWarning}},
-		"no zone has had its quorum": {mark: minority, options: localQuorum, wide: ownZone, err: errRetryUnconfirmed},
+		"another zone is missing":    {mark: minority, options: localQuorum, wide: ownZone, err: errRetryUnconfirmed},
 	} {
 		f := newFixture(t, ring.DefaultType)
 		f.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
@@ -107,11 +132,15 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 		}
 		op := f.op(Put, "1")
 		op.Options, op.RequestID, op.history = test.options, vclock.RequestID{1}, claims.History{Mark: test.mark}
+		op.retriesSince = 1
 
 		read := op.planRead(quorum.ForRetry)
 		got, err := op.runRead(t.Context(), &read)
-		if !errors.Is(err, test.err) || !slices.Equal(op.Result.Warnings, test.warnings) {
+		if !errors.Is(err, test.err) || len(op.Result.Warnings) > 0 {
 			t.Errorf("%s: got the error %v and the warnings %q", name, err, op.Result.Warnings)
+		}
+		if isUnknown := op.Result.Outcome == OutcomeUnknown; isUnknown != errors.Is(err, errForgotten) {
+			t.Errorf("%s: got the outcome %q", name, op.Result.Outcome)
 		}
 		if err == nil && got.Receipt != test.want {
 			t.Errorf("%s: got the receipt %+v", name, got.Receipt)

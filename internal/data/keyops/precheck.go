@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"cartwheel/internal/base/attempt"
+	"cartwheel/internal/data/claims"
 	"cartwheel/internal/model/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -176,6 +177,7 @@ func (op *Op) plannedWrite() quorum.PlannedWrite {
 		Replicas:     op.Bucket.Replicas(),
 		PerZone:      op.Bucket.PerZone,
 		WasPerZone:   op.Bucket.WasPerZone,
+		IsInOwnZone:  op.history.Mark == claims.OnOwnZone,
 	}
 }
 

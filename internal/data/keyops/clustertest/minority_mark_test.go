@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/claims"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/storage"
 )
@@ -25,15 +26,21 @@ func (c *stagedCluster) leaveOnOneOwner(w timedWrite) {
 	c.AwaitDown(c.nodes[1:], c.nodes[0])
 
 	w.withQuery("?r=1&w=1").send(204, c.owners[0], 1)
+	c.copyMarks(c.owners[0], c.owners[1:])
+}
+
+// copyMarks lets the marks of one node overtake their writes.
+func (c *stagedCluster) copyMarks(from *nodetest.Node, to []*nodetest.Node) {
 	time.Sleep(time.Second) // The mark is stored in the background.
 
-	for name, mark := range nodetest.MergedObjects(c.owners[0]) {
+	for name, mark := range nodetest.MergedObjects(from) {
 		if !claims.IsClaim(name) {
 			continue
 		}
-		for _, owner := range c.owners[1:] {
+		key := storage.Key{Partition: from.View().Ring.Partition(name), Name: name}
+		for _, owner := range to {
 			done := make(chan error, 1)
-			owner.Store.Merge(storage.Merge{Key: storage.Key{Name: name}, Object: mark, Done: func(err error) { done <- err }})
+			owner.Store.Merge(storage.Merge{Key: key, Object: mark, Done: func(err error) { done <- err }})
 			nodetest.Must(c.T, <-done)
 		}
 	}
@@ -103,4 +110,30 @@ func (c *stagedCluster) replayWithEachQuorum(w timedWrite) {
 	w.withQuery("?w=1").send(204, c.owners[1], 0)
 	time.Sleep(time.Second)
 	w.send(204, c.owners[2], 0)
+}
+
+// The owners cannot tell whether a hint has brought them a write that they no longer remember, so waiting would not help.
+func TestForgottenWriteOfFallbackNodesHasAnUnknownOutcome(t *testing.T) {
+	longtest.Heavy(t)
+	for _, name := range []string{"put", "increment"} {
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			kind := sentOnceCases()[name]
+			w := timedWrite{kind.write, untimedIDs["an Idempotency-Key"]}
+
+			fallbacks := c.nodes[3:]
+			c.CutApart(c.owners, fallbacks)
+			c.AwaitDown(fallbacks, c.owners...)
+			w.withQuery("?r=1&w=1").send(204, c.other, 1)
+			time.Sleep(time.Second) // The mark is stored in the background.
+
+			c.wantAfterRepair(w.path, w.body)
+			kind.before.wantSuccess(c.other)
+			c.buryWrite(kind)
+			c.restartAllOwners()
+
+			w.send(409, c.owners[1], 2)
+			w.withQuery("?w=1").send(204, c.owners[1], 3)
+			c.wantValues(c.owners[2], w.path+"?r=all", kind.want)
+		})
+	}
 }
