@@ -234,3 +234,38 @@ func TestReadsThatTheReceiverMakesAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAcceptsOneReplica(t *testing.T) {
+	for _, test := range []struct {
+		options         Options
+		owner, fallback bool
+	}{
+		{Options{W: 1, DW: 1, NodeConfirms: 1, Sloppy: true}, true, true},
+		{Options{Sloppy: true}, true, true},
+		{Options{W: 1}, true, false},
+		{Options{W: 1, PW: 1, Sloppy: true}, true, false},
+		{Options{W: 2, Sloppy: true}, false, false},
+		{Options{W: LevelLocalQuorum, Sloppy: true}, false, false},
+		{Options{W: 1, DW: 2, Sloppy: true}, false, false},
+		{Options{W: 1, PW: 2, Sloppy: true}, false, false},
+		{Options{W: 1, NodeConfirms: 2, Sloppy: true}, false, false},
+	} {
+		w := PlannedWrite{Options: test.options}
+		if owner, fallback := w.AcceptsOneReplica(true), w.AcceptsOneReplica(false); owner != test.owner || fallback != test.fallback {
+			t.Errorf("%+v: got %t for an owner, and %t for a fallback node", test.options, owner, fallback)
+		}
+	}
+}
+
+func TestReceiptOfOneReplica(t *testing.T) {
+	read := Receipt{Replicas: 3, Primaries: 2, Fallbacks: 1, N: 5, Ring: 7, Lossy: true, Zones: "east:3"}
+
+	for isOwner, want := range map[bool]Receipt{
+		true:  {Replicas: 1, Primaries: 1, N: 5, Ring: 7, Lossy: true},
+		false: {Replicas: 1, Fallbacks: 1, N: 5, Ring: 7, Lossy: true},
+	} {
+		if got := read.OfOneReplica(isOwner); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}

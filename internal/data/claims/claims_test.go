@@ -85,3 +85,11 @@ func TestOptionsFor(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredFormOfAMark(t *testing.T) {
+	for mark, want := range map[Mark]string{OnFallbacks: "\x01", OnMinority: "\x02", OnOwnZone: "\x03east", OnMajority: "\x04"} {
+		if got := string(mark.encode("east")); got != want {
+			t.Errorf("the mark %d is stored as %q, want %q", mark, got, want)
+		}
+	}
+}
