@@ -39,7 +39,7 @@ func TestPlanRead(t *testing.T) {
 	reads := func(r Level) func(*PlannedWrite) { return func(w *PlannedWrite) { w.R = r } }
 	local := func(w *PlannedWrite) { w.W, w.isLocal = LevelLocalQuorum, true }
 	localRetry := func(w *PlannedWrite) { local(w); w.Attempt = 2 }
-	localReplay := func(w *PlannedWrite) { localRetry(w); w.IsInOwnZone = true }
+	localReplay := func(w *PlannedWrite) { localRetry(w); w.IsOnMajority = true }
 	localReadingAll := func(w *PlannedWrite) { local(w); w.R = LevelAll }
 	localByDefault := func(w *PlannedWrite) { w.PerZone = true; w.isLocal = true }
 	retry := func(w *PlannedWrite) { w.Attempt = 2 }

@@ -269,3 +269,19 @@ func TestReceiptOfOneReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestFallbackNodesDoNotConfirmPW(t *testing.T) {
+	for o, want := range map[Options]Level{
+		{W: 2}:                  0,
+		{W: 2, PW: 1}:           0,
+		{W: 2, PW: 2}:           2,
+		{W: 2, PW: LevelQuorum}: 4,
+		{W: 3, PW: LevelQuorum}: 4,
+		{W: 5, PW: 2}:           5,
+	} {
+		w := PlannedWrite{Options: o}
+		if got := w.OwnersToConfirm(Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 7}); got != want {
+			t.Errorf("%+v: got %v, want %v", o, got, want)
+		}
+	}
+}

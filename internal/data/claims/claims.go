@@ -52,43 +52,11 @@ func (w Write) claimKey(partitionOf func(name string) uint16) ring.Key {
 	}
 }
 
-// A Mark replaces the claims of an acknowledged write, and says which nodes have acknowledged it. It is stored as one byte,
-// which the name of the zone follows for OnOwnZone. A claim has an empty value.
-type Mark byte
-
-// These values are part of the stored format. A greater mark promises more.
-const (
-	OnFallbacks Mark = iota + 1 // no owner
-	OnMinority                  // at least one owner
-	OnOwnZone                   // a majority of the owners in the zone of this node
-	OnMajority                  // a majority of all owners
-)
-
-// encode returns the value that a node in the given zone stores for the mark.
-func (m Mark) encode(zone string) []byte {
-	value := []byte{byte(m)}
-	if m == OnOwnZone {
-		return append(value, zone...)
-	}
-	return value
-}
-
-// decodeMark returns what a stored mark means to a node in the given zone.
-func decodeMark(value []byte, zone string) Mark {
-	mark := Mark(value[0])
-
-	isOfAnotherZone := mark == OnOwnZone && string(value[1:]) != zone
-	if isOfAnotherZone {
-		return OnMinority
-	}
-	return mark
-}
-
 // History is what the claims say about the other attempts of a write.
 type History struct {
 	// Since is a time, in Unix milliseconds, before which no other attempt was stored. It is 0 if no other attempt is known.
 	Since int64
-	// Mark is the greatest mark of the acknowledged attempts, or 0.
+	// Mark is what the acknowledged attempts promise for the scope of this attempt, or 0.
 	Mark Mark
 }
 
@@ -98,14 +66,14 @@ func (h History) WasApplied() bool { return h.Mark != 0 }
 // longAgo is the Since of an applied write, whose mark has replaced the times of its claims.
 const longAgo = 1
 
-// historyOf evaluates the siblings of o for the attempt whose own claim has the given request id, at a node in the given zone.
-func historyOf(o vclock.Object, own vclock.RequestID, zone string, now time.Time) (h History) {
-	for _, s := range otherClaims(o, own, now) {
-		if len(s.Value) > 0 {
-			h = History{Since: longAgo, Mark: max(h.Mark, decodeMark(s.Value, zone))}
-			continue
-		}
+// historyOf evaluates the siblings of o for an attempt in the given scope, whose own claim has the given request id.
+func historyOf(o vclock.Object, own vclock.RequestID, scope string, now time.Time) (h History) {
+	others := otherClaims(o, own, now)
+	if mark := marksOf(others).in(scope); mark != 0 {
+		return History{Since: longAgo, Mark: mark}
+	}
 
+	for _, s := range others {
 		// The node that has stored that attempt may have a slower clock than the node that has stored its claim.
 		claimedAt := s.Time.Wall().Add(-vclock.ClientClockMargin).UnixMilli()
 		if h.Since == 0 || claimedAt < h.Since {

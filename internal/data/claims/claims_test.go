@@ -25,8 +25,6 @@ func TestHistoryOf(t *testing.T) {
 	mark.Value, expiredMark.Value = []byte{byte(OnMajority)}, []byte{byte(OnMajority)}
 	weakMark := claim(time.Second)
 	weakMark.Value = []byte{byte(OnMinority)}
-	eastMark, westMark := claim(time.Second), claim(time.Second)
-	eastMark.Value, westMark.Value = []byte("\x03east"), []byte("\x03west")
 
 	for name, test := range map[string]struct {
 		siblings []vclock.Sibling
@@ -40,11 +38,9 @@ func TestHistoryOf(t *testing.T) {
 		"the earliest claim counts": {[]vclock.Sibling{claim(time.Minute), claim(time.Hour), claim(time.Second)}, since(time.Hour)},
 		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, Mark: OnMajority}},
 		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, Mark: OnMinority}},
-		"the own zone":              {[]vclock.Sibling{eastMark, westMark}, History{Since: longAgo, Mark: OnOwnZone}},
-		"another zone":              {[]vclock.Sibling{westMark}, History{Since: longAgo, Mark: OnMinority}},
 		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, Mark: OnMajority}},
 	} {
-		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, "east", now); got != test.want {
+		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, wholeCluster, now); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}
@@ -82,14 +78,6 @@ func TestOptionsFor(t *testing.T) {
 		want := quorum.Options{N: 3, R: test.want, W: test.want, NotFoundOK: true, Sloppy: test.isSloppy, PreferLocal: test.wantsZone, Timeout: time.Second}
 		if got := optionsFor(test.write, 3, test.isPerZone); got != want {
 			t.Errorf("the claim for %+v has %+v", test.write, got)
-		}
-	}
-}
-
-func TestStoredFormOfAMark(t *testing.T) {
-	for mark, want := range map[Mark]string{OnFallbacks: "\x01", OnMinority: "\x02", OnOwnZone: "\x03east", OnMajority: "\x04"} {
-		if got := string(mark.encode("east")); got != want {
-			t.Errorf("the mark %d is stored as %q, want %q", mark, got, want)
 		}
 	}
 }

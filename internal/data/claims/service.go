@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -59,7 +60,7 @@ func (s *Service) Close() {
 // Claim is the claim of one attempt. Call Wait, and then at most one of MarkApplied and Release.
 type Claim struct {
 	service *Service
-	zone    string // of this node
+	scope   string // of the attempt
 	put     quorum.PutRequest
 	calls   sync.WaitGroup
 
@@ -99,8 +100,8 @@ func (s *Service) Find(ctx context.Context, w Write, options quorum.Options) *Cl
 		Key: w.claimKey(view.Ring.Partition), RequestID: vclock.NewRequestID(), Attempt: 1, Expiry: s.expiry(), ReturnBody: true,
 		Options: optionsFor(options, bucket.NVal, bucket.PerZone),
 	}}
-	if view.Self >= 0 {
-		c.zone = view.Ring.Members()[view.Self].Zone
+	if view.Self >= 0 && options.CountsOneZone(bucket.PerZone) {
+		c.scope = coverage.ZoneOf(view.Ring, view.Self)
 	}
 
 	c.calls.Add(1)
@@ -139,7 +140,7 @@ var (
 func (c *Claim) Wait() (History, error) {
 	c.calls.Wait()
 
-	history := historyOf(c.seen(), c.put.RequestID, c.zone, c.service.cfg.Clock.Now())
+	history := historyOf(c.seen(), c.put.RequestID, c.scope, c.service.cfg.Clock.Now())
 	if history.WasApplied() {
 		return history, nil // The attempt will not be applied, so it needs no claim.
 	}
@@ -166,12 +167,16 @@ func (c *Claim) seen() vclock.Object {
 	return merged
 }
 
-// MarkApplied records that the write has been acknowledged, if possible in the background. If the mark is lost, a retry
+// MarkApplied adds the mark of this attempt to the earlier ones, if possible in the background. If the mark is lost, a retry
 // only needs the proof for timed ids.
 func (c *Claim) MarkApplied(value Mark) {
 	s := c.service
 	mark := func() {
-		c.end(quorum.PutRequest{Context: c.seen().Context(), Value: value.encode(c.zone), Expiry: s.expiry()})
+		seen := c.seen()
+		all := marksOf(otherClaims(seen, c.put.RequestID, s.cfg.Clock.Now()))
+		all.raise(c.scope, value)
+
+		c.end(quorum.PutRequest{Context: seen.Context(), Value: all.encode(), Expiry: s.expiry()})
 	}
 
 	select {

@@ -78,9 +78,11 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	err := op.dispatch(ctx)
 	op.claim = nil
 
-	// An earlier attempt may itself be the reason why the key rules out the write.
 	history, claimErr := claim.Wait()
-	dependsOnHistory := errors.Is(err, errMayBeRetry) || op.isRuledOut
+	mayMarkSuffice := errors.Is(err, errRetryUnconfirmed) && history.WasApplied()
+
+	// An earlier attempt may itself be the reason why the key rules out the write.
+	dependsOnHistory := errors.Is(err, errMayBeRetry) || op.isRuledOut || mayMarkSuffice
 	switch {
 	case dependsOnHistory && claimErr != nil:
 		err = op.explainUnclaimed(claimErr)
@@ -95,7 +97,7 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	switch {
 	case !mustStore:
 	case op.isAcknowledged(err):
-		claim.MarkApplied(max(history.Mark, op.markOfAcknowledgement()))
+		claim.MarkApplied(op.markOfAcknowledgement())
 	case !op.mayBeStored(err):
 		claim.Release()
 	}

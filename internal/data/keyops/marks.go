@@ -28,20 +28,12 @@ func (op *Op) markOfAcknowledgement() claims.Mark {
 	case !receipt.HasOwnerMajority():
 		return claims.OnMinority
 	}
-	return op.markOfCountedMajority()
-}
-
-// markOfCountedMajority returns the mark for a majority of the owners that the write's quorums count.
-func (op *Op) markOfCountedMajority() claims.Mark {
-	if op.Options.CountsOneZone(op.Bucket.PerZone) {
-		return claims.OnOwnZone
-	}
 	return claims.OnMajority
 }
 
 // mayHaveMissedMarkedWrite reports whether the acknowledged attempt may be only on the nodes that a precheck has left out.
 func (op *Op) mayHaveMissedMarkedWrite(got quorum.GetResult) bool {
-	overlapsWithWrite := op.history.Mark == op.markOfCountedMajority()
+	overlapsWithWrite := op.history.Mark == claims.OnMajority
 	return op.history.WasApplied() && !overlapsWithWrite && !op.hasFoundAttempt(got)
 }
 
@@ -52,8 +44,9 @@ func (op *Op) hasFoundAttempt(got quorum.GetResult) bool {
 // confirmMarkedWrite repeats such a precheck with all owners, and thereby repairs those that lack the write. A retry that accepts
 // one replica needs only the mark.
 func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
-	isOnOwner := op.history.Mark >= claims.OnMinority
-	if w := op.plannedWrite(); w.AcceptsOneReplica(isOnOwner) {
+	isOnOwner := op.history.Mark > claims.OnFallbacks
+	mayBeInOtherZone := op.history.Mark == claims.OnOtherOwners
+	if w := op.plannedWrite(); w.AcceptsOneReplica(isOnOwner) && !mayBeInOtherZone {
 		got.Receipt = got.Receipt.OfOneReplica(isOnOwner)
 		return got, nil
 	}

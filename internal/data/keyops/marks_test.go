@@ -24,13 +24,11 @@ func TestMarkOfAnAcknowledgement(t *testing.T) {
 		op   Op
 		want claims.Mark
 	}{
-		"a majority":               {Op{Result: result(2, 0)}, claims.OnMajority},
-		"an owner and a fallback":  {Op{Result: result(1, 1)}, claims.OnMinority},
-		"only fallback nodes":      {Op{Result: result(0, 2)}, claims.OnFallbacks},
-		"the majority of one zone": {Op{Result: result(2, 0), Options: localQuorum}, claims.OnOwnZone},
-		"a minority of one zone":   {Op{Result: result(1, 1), Options: localQuorum}, claims.OnMinority},
-		"a linearizable write":     {Op{Kind: ConsistentType}, claims.OnMajority},
-		"a delete of nothing":      {Op{Result: result(2, 0), deleteReceipt: receiptOf(1, 0)}, claims.OnMinority},
+		"a majority":              {Op{Result: result(2, 0)}, claims.OnMajority},
+		"an owner and a fallback": {Op{Result: result(1, 1)}, claims.OnMinority},
+		"only fallback nodes":     {Op{Result: result(0, 2)}, claims.OnFallbacks},
+		"a linearizable write":    {Op{Kind: ConsistentType}, claims.OnMajority},
+		"a delete of nothing":     {Op{Result: result(2, 0), deleteReceipt: receiptOf(1, 0)}, claims.OnMinority},
 	} {
 		if got := test.op.markOfAcknowledgement(); got != test.want {
 			t.Errorf("%s: got %d, want %d", name, got, test.want)
@@ -57,22 +55,19 @@ func TestWhichReadsMayHaveMissedAMarkedWrite(t *testing.T) {
 	replaced := quorum.GetResult{Object: vclock.Object{Clock: marked.Context}}
 
 	for name, test := range map[string]struct {
-		mark    claims.Mark
-		options quorum.Options
-		got     quorum.GetResult
-		want    bool
+		mark claims.Mark
+		got  quorum.GetResult
+		want bool
 	}{
 		"no mark":                   {},
 		"a minority":                {mark: claims.OnMinority, want: true},
-		"one zone":                  {mark: claims.OnOwnZone, want: true},
-		"one zone for a local read": {mark: claims.OnOwnZone, options: localQuorum},
+		"another zone":              {mark: claims.OnOtherOwners, want: true},
 		"a majority":                {mark: claims.OnMajority},
-		"a majority and one zone":   {mark: claims.OnMajority, options: localQuorum, want: true},
 		"the write is current":      {mark: claims.OnMinority, got: current},
 		"the key remembers its id":  {mark: claims.OnMinority, got: replaced},
 		"an owner remembers its id": {mark: claims.OnMinority, got: quorum.GetResult{Did: true}},
 	} {
-		op := Op{RequestID: id, Options: test.options, history: claims.History{Mark: test.mark}}
+		op := Op{RequestID: id, history: claims.History{Mark: test.mark}}
 		if got := op.mayHaveMissedMarkedWrite(test.got); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
@@ -89,7 +84,7 @@ func busyObject() vclock.Object {
 }
 
 func TestConfirmationOfAMarkedWrite(t *testing.T) {
-	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOwnZone
+	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOtherOwners
 	all, sloppy := quorum.GetResult{Receipt: receiptOf(3, 0)}, quorum.GetResult{Receipt: receiptOf(2, 1)}
 	short := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, FellShort: true}}
 	ownZone := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 3, Primaries: 3, N: 3, FellShort: true}}
@@ -114,6 +109,8 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 		"only a hint may have it":    {mark: fallbacks, options: two, wide: all, err: errRetryUnconfirmed},
 		"the second read fails":      {mark: minority, options: two, wideErr: quorum.ErrTimeout, err: quorum.ErrTimeout},
 		"one owner is enough":        {mark: minority, options: quorum.Options{W: 1, PW: 1}, want: receiptOf(1, 0)},
+		"it may be in another zone":  {mark: zone, options: one, wide: short, err: errRetryUnconfirmed},
+		"all zones reply":            {mark: zone, options: one, wide: all, want: receiptOf(3, 0)},
 		"one fallback is enough":     {mark: fallbacks, options: one, want: receiptOf(0, 1)},
 		"the owners may have had it": {mark: fallbacks, options: two, wide: forgetful, err: errForgotten},
 		"the missing owner may know": {mark: fallbacks, options: two, wide: forgetfulShort, err: errRetryUnconfirmed},

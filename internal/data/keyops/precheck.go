@@ -75,7 +75,7 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
 		got, err = op.confirmInZones(ctx, &read, got)
 		if err == nil {
-			got.Receipt = op.confirmOnOwners(ctx, read, got.Receipt)
+			got.Receipt, err = op.confirmOnOwners(ctx, read, got.Receipt)
 		}
 		return writeSuperseded, got, err
 	case !read.IsOptional:
@@ -129,28 +129,32 @@ func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got qu
 const shortRetryWarning = "This write has already been applied, but fewer owners than w have confirmed it, so a read may miss it."
 
 // confirmOnOwners repeats the precheck of a superseded retry with more owners, if the write waits for
-// more replicas than the precheck has repaired. It returns the receipt for the write.
-func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt quorum.Receipt) quorum.Receipt {
+// more replicas than the precheck has repaired. It returns the receipt for the write, and fails if PW is not met.
+func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt quorum.Receipt) (quorum.Receipt, error) {
 	w := op.plannedWrite()
 	repaired := receipt
 
 	// A read of every zone proves only a majority in the one zone that the write counts.
 	if w.PerZone && w.CountsOneZone(true) && read.R == quorum.LevelEachQuorum {
 		read.R = quorum.LevelQuorum
-		repaired.Replicas = w.Replicas/2 + 1
+		repaired = quorum.Receipt{Replicas: w.Replicas/2 + 1, Primaries: w.Replicas/2 + 1, N: w.Replicas}
 	}
 
 	read.WantedR = w.OwnersToConfirm(repaired)
 	if read.WantedR == 0 {
-		return receipt
+		return receipt, nil
 	}
 
 	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
-	if err != nil || confirmed.Receipt.FellShort {
+	hasConfirmedPW := err == nil && !w.MissesPW(confirmed.Receipt)
+	switch {
+	case w.MissesPW(repaired) && !hasConfirmedPW:
+		return receipt, errRetryUnconfirmed
+	case err != nil || confirmed.Receipt.FellShort:
 		op.warn(shortRetryWarning)
-		return receipt
+		return receipt, nil
 	}
-	return confirmed.Receipt
+	return confirmed.Receipt, nil
 }
 
 // checkCurrent returns an error if the key's current values rule out a new write. Conditions that hold update op.Context.
@@ -177,7 +181,7 @@ func (op *Op) plannedWrite() quorum.PlannedWrite {
 		Replicas:     op.Bucket.Replicas(),
 		PerZone:      op.Bucket.PerZone,
 		WasPerZone:   op.Bucket.WasPerZone,
-		IsInOwnZone:  op.history.Mark == claims.OnOwnZone,
+		IsOnMajority: op.history.Mark == claims.OnMajority,
 	}
 }
 

@@ -137,3 +137,23 @@ func TestForgottenWriteOfFallbackNodesHasAnUnknownOutcome(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryOfAReplacedWriteNeedsTheOwnersOfItsPW(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "a put with a context", func(_ *testing.T, c *stagedCluster) {
+		call{"PUT", plainKey, "0"}.wantSuccess(c.other)
+		_, context := c.read(c.other, plainKey)
+		headers := nodetest.WithHeaders(untimedIDs["an Idempotency-Key"], "X-Cartwheel-Context", context)
+		w := timedWrite{call{"PUT", plainKey, "1"}, headers}
+
+		c.owners[1].Stop()
+		c.owners[2].Stop()
+		c.AwaitDown([]*nodetest.Node{c.owners[0], c.other, c.forwarder}, c.owners[1:]...)
+		w.withQuery("?w=1").send(204, c.owners[0], 1)
+		c.overwrite(c.owners[0], plainKey, "", 2, 1)
+
+		w.withQuery("?pw=2").send(503, c.owners[0], 2)
+		w.withQuery("?pw=quorum").send(503, c.owners[0], 3)
+		w.withQuery("?pw=1").send(204, c.owners[0], 4)
+	})
+}

@@ -14,7 +14,7 @@ import (
 // forEachLocalWrite runs the test in two zones of three owners each. The cluster's owners are those of the first zone.
 func forEachLocalWrite(t *testing.T, test func(c *stagedCluster, kind sentOnceCase, w timedWrite)) {
 	longtest.Heavy(t)
-	for name, kind := range longtest.SampleByName(t, sentOnceCases(), "increment") {
+	for name, kind := range longtest.SampleByName(t, sentOnceCases(), "put") {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 				nodes := env.StartDataCentres([]string{"a", "b"}, func(cfg *node.Config) { cfg.NPerZone = 3 })
@@ -46,6 +46,7 @@ func TestLocalRetryIsNotAcknowledgedForAZoneThatLacksTheWrite(t *testing.T) {
 		c.copyMarks(c.owners[0], far)
 
 		w.send(503, far[0], 2)
+		w.withQuery("?w=1").send(503, far[0], 2)
 
 		c.Net.HealAll()
 		c.AwaitUp(c.nodes...)
@@ -62,12 +63,29 @@ func TestForgottenLocalWriteIsRecognizedWithoutTheOtherZone(t *testing.T) {
 		w.send(204, c.owners[0], 0)
 		c.buryWrite(kind)
 		c.restartAllOwners()
+
+		w.send(204, c.nodes[3], 0) // This replay must not erase the mark of the first zone.
+		time.Sleep(time.Second)
 		c.separateZones()
 		c.owners[0].Stop()
 
 		for _, at := range c.owners[1:] {
 			w.send(204, at, 0)
 			time.Sleep(time.Second) // The next replay finds the mark that this one stores in the background.
+		}
+		c.wantValues(c.owners[2], w.path, kind.want)
+	})
+}
+
+// Only the owners' memory has the id, so the replay finds its write before it has read the mark.
+func TestRememberedLocalWriteIsRecognizedWithoutTheOtherZone(t *testing.T) {
+	forEachLocalWrite(t, func(c *stagedCluster, kind sentOnceCase, w timedWrite) {
+		w.send(204, c.owners[0], 0)
+		c.buryWrite(kind)
+		c.separateZones()
+
+		for _, attempt := range []int{0, 2} {
+			w.send(204, c.owners[1], attempt)
 		}
 		c.wantValues(c.owners[2], w.path, kind.want)
 	})
