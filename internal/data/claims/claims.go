@@ -58,10 +58,12 @@ type History struct {
 	Since int64
 	// Mark is what the acknowledged attempts promise for the scope of this attempt, or 0.
 	Mark Mark
+	// Anywhere says whether an owner in any scope, or only fallback nodes, have acknowledged another attempt. It is at most OnMinority.
+	Anywhere Mark
 }
 
 // WasApplied reports whether another attempt has been acknowledged.
-func (h History) WasApplied() bool { return h.Mark != 0 }
+func (h History) WasApplied() bool { return h.Anywhere != 0 }
 
 // longAgo is the Since of an applied write, whose mark has replaced the times of its claims.
 const longAgo = 1
@@ -69,8 +71,8 @@ const longAgo = 1
 // historyOf evaluates the siblings of o for an attempt in the given scope, whose own claim has the given request id.
 func historyOf(o vclock.Object, own vclock.RequestID, scope string, now time.Time) (h History) {
 	others := otherClaims(o, own, now)
-	if mark := marksOf(others).in(scope); mark != 0 {
-		return History{Since: longAgo, Mark: mark}
+	if m := marksOf(others); len(m) > 0 {
+		return m.history(scope)
 	}
 
 	for _, s := range others {

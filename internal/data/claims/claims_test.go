@@ -36,9 +36,9 @@ func TestHistoryOf(t *testing.T) {
 		"expired siblings":          {siblings: []vclock.Sibling{claim(Period), expiredMark}},
 		"a claim before its expiry": {[]vclock.Sibling{claim(Period - time.Millisecond)}, since(Period - time.Millisecond)},
 		"the earliest claim counts": {[]vclock.Sibling{claim(time.Minute), claim(time.Hour), claim(time.Second)}, since(time.Hour)},
-		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, Mark: OnMajority}},
-		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, Mark: OnMinority}},
-		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, Mark: OnMajority}},
+		"a mark beside a claim":     {[]vclock.Sibling{claim(time.Hour), mark}, History{Since: longAgo, Mark: OnMajority, Anywhere: OnMinority}},
+		"a minority and a claim":    {[]vclock.Sibling{weakMark, claim(time.Hour)}, History{Since: longAgo, Mark: OnMinority, Anywhere: OnMinority}},
+		"a majority counts more":    {[]vclock.Sibling{weakMark, mark, weakMark}, History{Since: longAgo, Mark: OnMajority, Anywhere: OnMinority}},
 	} {
 		if got := historyOf(vclock.Object{Siblings: test.siblings}, own, wholeCluster, now); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)

@@ -14,10 +14,9 @@ type Mark byte
 
 // These values are part of the stored format. A greater mark promises more.
 const (
-	OnFallbacks   Mark = iota + 1 // no owner
-	OnOtherOwners                 // at least one owner, which may be outside the scope
-	OnMinority                    // at least one owner in the scope
-	OnMajority                    // a majority of the owners in the scope
+	OnFallbacks Mark = iota + 1 // no owner
+	OnMinority                  // at least one owner in the scope
+	OnMajority                  // a majority of the owners in the scope
 )
 
 const wholeCluster = ""
@@ -47,17 +46,14 @@ func (m marks) encode() []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// in returns what the marks promise for one scope, or 0 if there are none.
-func (m marks) in(scope string) Mark {
-	// An owner in any zone is an owner in the cluster, but the reverse does not hold.
-	mostFromOtherScope := OnOtherOwners
-	if scope == wholeCluster {
-		mostFromOtherScope = OnMinority
-	}
+// history returns what the marks promise to an attempt in the given scope. There must be a mark.
+func (m marks) history(scope string) History {
+	anywhere := min(slices.Max(slices.Collect(maps.Values(m))), OnMinority)
+	h := History{Since: longAgo, Mark: m[scope], Anywhere: anywhere}
 
-	promised := m[scope]
-	for _, mark := range m {
-		promised = max(promised, min(mark, mostFromOtherScope))
+	// A node in any zone is a node of the cluster, but the reverse does not hold.
+	if scope == wholeCluster {
+		h.Mark = max(h.Mark, anywhere)
 	}
-	return promised
+	return h
 }

@@ -94,7 +94,7 @@ func TestMarkLastsForAPeriodAfterTheAcknowledgement(t *testing.T) {
 			synctest.Wait()
 
 			time.Sleep(Period - time.Second)
-			wantHistory(t, s, History{Since: longAgo, Mark: OnMajority})
+			wantHistory(t, s, History{Since: longAgo, Mark: OnMajority, Anywhere: OnMinority})
 			if siblings := c.Records[claim.put.Key.Name()].Object.Siblings; len(siblings) != 1 {
 				t.Errorf("the mark has left %d siblings", len(siblings))
 			}

@@ -29,7 +29,10 @@ func TestConfirmationOnOwners(t *testing.T) {
 		"the read for w fails":      {options: quorum.Options{W: 3}, wideErr: quorum.ErrTimeout, want: sloppy, warned: true},
 	} {
 		f := newFixture(t, ring.DefaultType)
-		f.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) {
+		f.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
+			if int(r.PR) > test.wide.Primaries {
+				return quorum.GetResult{}, &quorum.UnsatisfiedError{}
+			}
 			return quorum.GetResult{Receipt: test.wide}, test.wideErr
 		}
 		op := f.op(Put, "1")

@@ -44,9 +44,9 @@ func (op *Op) hasFoundAttempt(got quorum.GetResult) bool {
 // confirmMarkedWrite repeats such a precheck with all owners, and thereby repairs those that lack the write. A retry that accepts
 // one replica needs only the mark.
 func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
-	isOnOwner := op.history.Mark > claims.OnFallbacks
-	mayBeInOtherZone := op.history.Mark == claims.OnOtherOwners
-	if w := op.plannedWrite(); w.AcceptsOneReplica(isOnOwner) && !mayBeInOtherZone {
+	isInScope := op.history.Mark != 0
+	isOnOwner := op.history.Mark >= claims.OnMinority
+	if w := op.plannedWrite(); isInScope && w.AcceptsOneReplica(isOnOwner) {
 		got.Receipt = got.Receipt.OfOneReplica(isOnOwner)
 		return got, nil
 	}
@@ -61,7 +61,7 @@ func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got 
 	// A sloppy read with r=all has no wanted owners, and the counts of a local receipt cover only one zone.
 	hasAllOwners := !wide.Receipt.FellShort && wide.Receipt.Primaries >= wide.Receipt.N
 	wide.Receipt.FellShort = got.Receipt.FellShort
-	if op.hasFoundAttempt(wide) || hasAllOwners && isOnOwner {
+	if op.hasFoundAttempt(wide) || hasAllOwners && op.history.Anywhere == claims.OnMinority {
 		return wide, nil
 	}
 

@@ -17,6 +17,16 @@ func receiptOf(owners, fallbacks int) quorum.Receipt {
 	return quorum.Receipt{Replicas: owners + fallbacks, Primaries: owners, Fallbacks: fallbacks, N: 3}
 }
 
+// otherZone stands for the mark of an owner outside the retry's scope.
+const otherZone claims.Mark = 99
+
+func markedHistory(mark claims.Mark) claims.History {
+	if mark == otherZone {
+		return claims.History{Anywhere: claims.OnMinority}
+	}
+	return claims.History{Mark: mark, Anywhere: min(mark, claims.OnMinority)}
+}
+
 func TestMarkOfAnAcknowledgement(t *testing.T) {
 	result := func(owners, fallbacks int) Result { return Result{View: View{Receipt: receiptOf(owners, fallbacks)}} }
 
@@ -61,13 +71,13 @@ func TestWhichReadsMayHaveMissedAMarkedWrite(t *testing.T) {
 	}{
 		"no mark":                   {},
 		"a minority":                {mark: claims.OnMinority, want: true},
-		"another zone":              {mark: claims.OnOtherOwners, want: true},
+		"another zone":              {mark: otherZone, want: true},
 		"a majority":                {mark: claims.OnMajority},
 		"the write is current":      {mark: claims.OnMinority, got: current},
 		"the key remembers its id":  {mark: claims.OnMinority, got: replaced},
 		"an owner remembers its id": {mark: claims.OnMinority, got: quorum.GetResult{Did: true}},
 	} {
-		op := Op{RequestID: id, history: claims.History{Mark: test.mark}}
+		op := Op{RequestID: id, history: markedHistory(test.mark)}
 		if got := op.mayHaveMissedMarkedWrite(test.got); got != test.want {
 			t.Errorf("%s: got %t", name, got)
 		}
@@ -84,7 +94,7 @@ func busyObject() vclock.Object {
 }
 
 func TestConfirmationOfAMarkedWrite(t *testing.T) {
-	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, claims.OnOtherOwners
+	const fallbacks, minority, zone = claims.OnFallbacks, claims.OnMinority, otherZone
 	all, sloppy := quorum.GetResult{Receipt: receiptOf(3, 0)}, quorum.GetResult{Receipt: receiptOf(2, 1)}
 	short := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, FellShort: true}}
 	ownZone := quorum.GetResult{Receipt: quorum.Receipt{Replicas: 3, Primaries: 3, N: 3, FellShort: true}}
@@ -128,7 +138,7 @@ func TestConfirmationOfAMarkedWrite(t *testing.T) {
 			return quorum.GetResult{Receipt: receiptOf(2, 0)}, nil
 		}
 		op := f.op(Put, "1")
-		op.Options, op.RequestID, op.history = test.options, vclock.RequestID{1}, claims.History{Mark: test.mark}
+		op.Options, op.RequestID, op.history = test.options, vclock.RequestID{1}, markedHistory(test.mark)
 		op.retriesSince = 1
 
 		read := op.planRead(quorum.ForRetry)
@@ -153,7 +163,7 @@ func TestSessionIncludesWhatTheConfirmationHasFound(t *testing.T) {
 	}
 
 	op := f.op(Put, "1")
-	op.Session, op.history = new(Session), claims.History{Mark: claims.OnMinority}
+	op.Session, op.history = new(Session), markedHistory(claims.OnMinority)
 	_, err := op.confirmMarkedWrite(t.Context(), op.planRead(quorum.ForRetry), quorum.GetResult{})
 	if err != nil || !op.Session.next.Covers(found.Siblings[0].Dot) {
 		t.Errorf("the session is %v, and the error is %v", op.Session.next, err)

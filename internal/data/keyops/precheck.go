@@ -145,10 +145,14 @@ func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt
 		return receipt, nil
 	}
 
+	needsOwners := w.MissesPW(repaired)
+	if needsOwners {
+		read.PR = w.PW
+	}
+
 	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
-	hasConfirmedPW := err == nil && !w.MissesPW(confirmed.Receipt)
 	switch {
-	case w.MissesPW(repaired) && !hasConfirmedPW:
+	case err != nil && needsOwners:
 		return receipt, errRetryUnconfirmed
 	case err != nil || confirmed.Receipt.FellShort:
 		op.warn(shortRetryWarning)

@@ -90,3 +90,20 @@ func TestRememberedLocalWriteIsRecognizedWithoutTheOtherZone(t *testing.T) {
 		c.wantValues(c.owners[2], w.path, kind.want)
 	})
 }
+
+func TestLocalRetryOfAReplacedWriteWaitsForItsPW(t *testing.T) {
+	forEachLocalWrite(t, func(c *stagedCluster, kind sentOnceCase, w timedWrite) {
+		w = w.withQuery("?r=local_quorum&w=local_quorum&pw=3")
+		if w.method == "PUT" { // Without a context, the retry would read all zones.
+			_, context := c.read(c.owners[0], kind.write.path)
+			w.headers = nodetest.WithHeaders(w.headers, "X-Cartwheel-Context", context)
+		}
+		w.send(204, c.owners[0], 1)
+		c.buryWrite(kind)
+
+		w.send(204, c.owners[1], 2)
+
+		c.owners[0].Stop()
+		w.send(503, c.owners[1], 3)
+	})
+}
