@@ -18,11 +18,11 @@ e2e=internal/testkit/e2e
 # "make test" leaves these directories to "make check". Some of the tools start, pause and kill child processes in real
 # time. The others test only development tools, or take long to compile or to run.
 only_in_check='internal/tools/(chaos|check|devcluster|recordfile)|internal/cli/([a-z]+cmd|connect)$'
-only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks)'
+only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks|sim/regressions)'
 only_in_check+='|(rebalance|coverage|feed|ageing|batch)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.
-slowest_first='./storage ./node ./internal/data/keyops/clustertest ./internal/testkit/sim ./quorum/clustertest'
+slowest_first='./storage ./node ./internal/data/keyops/clustertest ./internal/testkit/sim ./internal/data/claims/clustertest ./quorum/clustertest'
 
 # This flag adds the tests that drive Chromium.
 with_browser=-tags=nethttpomithttp2,browser

@@ -13,19 +13,10 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 	"cartwheel/storage"
 )
-
-// call is a request without a request id, as curl sends it. Its path follows /v1.
-type call struct{ method, path, body string }
-
-func (c call) wantSuccess(m *nodetest.Node) {
-	m.Env.T.Helper()
-	if resp, err := m.Request(c.method, "/v1"+c.path, c.body, "Content-Type", "application/json"); err != nil || resp.Status >= 300 {
-		m.Env.T.Fatalf("%v at %s: %v, %v", c, m.Config.Name, resp, err)
-	}
-}
 
 func connect(m *nodetest.Node) net.Conn {
 	conn, err := m.Env.Net.Host("curl").Dial(m.Env.T.Context(), m.Self().HTTP)
@@ -33,22 +24,22 @@ func connect(m *nodetest.Node) net.Conn {
 	return conn
 }
 
-// send writes the request to a connection, and does not wait for the response.
-func (c call) send(t *testing.T, conn net.Conn) net.Conn {
+// sendCall writes the request to a connection, and does not wait for the response.
+func sendCall(c staged.Call, t *testing.T, conn net.Conn) net.Conn {
 	_, err := fmt.Fprintf(conn, "%s /v1%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-		c.method, c.path, len(c.body), c.body)
+		c.Method, c.Path, len(c.Body), c.Body)
 	nodetest.Must(t, err)
 	return conn
 }
 
 // abandonedCase is a key that gets a first write, an abandoned write that would undo the last write, and the last write.
 type abandonedCase struct {
-	first, abandoned, last call
+	first, abandoned, last staged.Call
 	read, want             string // want is a part of the response, or "" for 404
 }
 
 func plainCase(key string) abandonedCase {
-	return abandonedCase{call{"PUT", key, "1"}, call{"PUT", key, "2"}, call{"PUT", key, "3"}, key, "3"}
+	return abandonedCase{staged.NewCall("PUT", key, "1"), staged.NewCall("PUT", key, "2"), staged.NewCall("PUT", key, "3"), key, "3"}
 }
 
 func abandonedCases() map[string]abandonedCase {
@@ -56,12 +47,12 @@ func abandonedCases() map[string]abandonedCase {
 	cases := map[string]abandonedCase{
 		"put": plainCase(key + "put"), "last write wins": plainCase("/buckets/lww/keys/k"),
 		"linearizable": plainCase("/types/consistent/buckets/b/keys/k"),
-		"removal":      {call{"POST", set, `{"add":"tea"}`}, call{"POST", set, `{"remove":"tea"}`}, call{"POST", set, `{"add":"tea"}`}, set, `["tea"]`},
+		"removal":      {staged.NewCall("POST", set, `{"add":"tea"}`), staged.NewCall("POST", set, `{"remove":"tea"}`), staged.NewCall("POST", set, `{"add":"tea"}`), set, `["tea"]`},
 	}
 	deleted, deletes, batch := plainCase(key+"deleted"), plainCase(key+"deletes"), plainCase(key+"batch")
-	deleted.last, deleted.want = call{"DELETE", deleted.read, ""}, ""
-	deletes.abandoned = call{"DELETE", deletes.read, ""}
-	batch.abandoned = call{"POST", "/buckets/b/batch", `{"op":"put","key":"batch","json":2}` + "\n"}
+	deleted.last, deleted.want = staged.NewCall("DELETE", deleted.read, ""), ""
+	deletes.abandoned = staged.NewCall("DELETE", deletes.read, "")
+	batch.abandoned = staged.NewCall("POST", "/buckets/b/batch", `{"op":"put","key":"batch","json":2}`+"\n")
 	cases["put before a delete"], cases["delete"], cases["batch"] = deleted, deletes, batch
 	return cases
 }
@@ -72,7 +63,7 @@ func runAbandoned(env *nodetest.Env, nodes []*nodetest.Node, first, other *nodet
 	cases := abandonedCases()
 	other.SetProps(204, "lww", `{"allow_mult":false}`)
 	for _, c := range cases {
-		c.first.wantSuccess(first)
+		c.first.WantSuccess(first)
 	}
 	env.AwaitMetadata(nodes)
 	time.Sleep(15 * time.Second) // The nodes forget the slow calls of their start.
@@ -82,14 +73,14 @@ func runAbandoned(env *nodetest.Env, nodes []*nodetest.Node, first, other *nodet
 	}
 	end := fault()
 	for name, c := range cases {
-		c.abandoned.send(env.T, conns[name])
+		sendCall(c.abandoned, env.T, conns[name])
 	}
 	time.Sleep(patience)
 	for _, conn := range conns {
 		nodetest.Must(env.T, conn.Close())
 	}
 	for _, c := range cases {
-		c.last.wantSuccess(other)
+		c.last.WantSuccess(other)
 	}
 	end()
 	time.Sleep(10 * time.Second) // Nothing may happen.
@@ -112,7 +103,7 @@ func TestAbandonedWriteAtAPausedNode(t *testing.T) {
 		for _, withoutFastPath := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", without the fast path: ", withoutFastPath), func(t *testing.T) {
 				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-					nodes := startInOrder(env, 4, `{}`, func(cfg *node.Config) { cfg.NoLeanHTTP = withoutFastPath })
+					nodes := staged.StartInOrder(env, 4, `{}`, func(cfg *node.Config) { cfg.NoLeanHTTP = withoutFastPath })
 					paused := nodes[position]
 					runAbandoned(env, nodes, paused, nodes[1], 300*time.Millisecond, func() func() {
 						env.Net.Pause(paused.Host())
@@ -128,7 +119,7 @@ func TestAbandonedWriteAtAPausedNode(t *testing.T) {
 func TestAbandonedWriteIsForwardedLate(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4, `{"sloppy_quorum":false}`)
+		nodes := staged.StartInOrder(env, 4, `{"sloppy_quorum":false}`)
 		runAbandoned(env, nodes, nodes[3], nodes[1], 300*time.Millisecond, func() func() {
 			hearOwners(nodes[3])
 			env.Net.Cut(nodes[3].Host(), nodes[0].Host())
@@ -145,8 +136,8 @@ func TestForwardedWriteExpiresDuringASuspend(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}
-		nodes, c := startInOrder(env, 4, `{"allow_mult":false}`, clocks.Attach), plainCase("/buckets/b/keys/k?r=1&w=1&dw=1")
-		c.first.wantSuccess(nodes[3])
+		nodes, c := staged.StartInOrder(env, 4, `{"allow_mult":false}`, clocks.Attach), plainCase("/buckets/b/keys/k?r=1&w=1&dw=1")
+		c.first.WantSuccess(nodes[3])
 		time.Sleep(15 * time.Second) // The nodes forget the slow calls of their start.
 		hearOwners(nodes[3])
 		env.Net.Pause(nodes[0].Host())
@@ -154,14 +145,14 @@ func TestForwardedWriteExpiresDuringASuspend(t *testing.T) {
 		fmt.Fprint(conn, "PUT /buckets/b/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 1\r\n\r\n2")
 		time.Sleep(400 * time.Millisecond)
 		nodetest.Must(t, conn.Close())
-		c.last.wantSuccess(nodes[1])
+		c.last.WantSuccess(nodes[1])
 		clocks.Set(time.Minute, nodes[0])
 		env.Net.Resume(nodes[0].Host())
 		time.Sleep(10 * time.Second) // Nothing may happen.
 		if got := nodes[1].Want(200, "GET", "/v1/buckets/b/keys/k?r=all", "").Body; got != "3" {
 			t.Errorf("the key has %s, want 3", got)
 		}
-		c.first.wantSuccess(nodes[3]) // The forwarding node learns the owner's new time.
+		c.first.WantSuccess(nodes[3]) // The forwarding node learns the owner's new time.
 	})
 }
 
@@ -178,12 +169,12 @@ func TestPromptCloseKeepsItsWrite(t *testing.T) {
 	longtest.Heavy(t)
 	for _, withoutFastPath := range []bool{false, true} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-			nodes := startInOrder(env, 4, `{}`, func(cfg *node.Config) { cfg.NoLeanHTTP = withoutFastPath })
+			nodes := staged.StartInOrder(env, 4, `{}`, func(cfg *node.Config) { cfg.NoLeanHTTP = withoutFastPath })
 			delayAllLinks(env, nodes, 200*time.Millisecond)
 			wantStored := func(m *nodetest.Node, query string) {
 				key := "/buckets/b/keys/" + m.Config.Name
-				nodetest.Must(t, call{"PUT", key + query, `"stored"`}.send(t, connect(m)).Close())
-				halfClose(t, call{"PUT", key + "-half" + query, "1"}.send(t, connect(m)), 1)
+				nodetest.Must(t, sendCall(staged.NewCall("PUT", key+query, `"stored"`), t, connect(m)).Close())
+				halfClose(t, sendCall(staged.NewCall("PUT", key+"-half"+query, "1"), t, connect(m)), 1)
 				m.AwaitText("/v1"+key+"?r=1", `"stored"`)
 			}
 			wantStored(nodes[0], "")
@@ -192,7 +183,7 @@ func TestPromptCloseKeepsItsWrite(t *testing.T) {
 			pipeline := connect(nodes[0]) // Its last request arrives while the node is busy with the first.
 			for i, pause := range []time.Duration{0, 10 * time.Millisecond, 400 * time.Millisecond} {
 				time.Sleep(pause)
-				call{"PUT", fmt.Sprint("/buckets/b/keys/k", i), "1"}.send(t, pipeline)
+				sendCall(staged.NewCall("PUT", fmt.Sprint("/buckets/b/keys/k", i), "1"), t, pipeline)
 			}
 			halfClose(t, pipeline, 3)
 
@@ -200,7 +191,7 @@ func TestPromptCloseKeepsItsWrite(t *testing.T) {
 			wantStored(nodes[1], "?r=1&w=1&dw=1")
 			env.Net.HealAll()
 			env.AwaitUp(nodes...)
-			halfClose(t, call{"PUT", "/buckets/b/keys/healed?r=1&w=1&dw=1", "1"}.send(t, connect(nodes[1])), 1)
+			halfClose(t, sendCall(staged.NewCall("PUT", "/buckets/b/keys/healed?r=1&w=1&dw=1", "1"), t, connect(nodes[1])), 1)
 		})
 	}
 }
@@ -221,7 +212,7 @@ func halfClose(t *testing.T, conn net.Conn, requests int) {
 func TestWriteIsForwardedOverASlowLink(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4, `{"sloppy_quorum":false}`)
+		nodes := staged.StartInOrder(env, 4, `{"sloppy_quorum":false}`)
 		for _, owner := range nodes[:3] {
 			delayAllLinks(env, []*nodetest.Node{owner, nodes[3]}, 600*time.Millisecond)
 		}
@@ -236,7 +227,7 @@ func TestUnnumberedIDsDisplaceNoRetry(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		const path = "/v1/buckets/b/keys/k"
-		nodes := startInOrder(env, 5, `{}`)
+		nodes := staged.StartInOrder(env, 5, `{}`)
 		isolated, via := nodes[0], nodes[4]
 		via.Put("warm-up", "1")
 		context := via.Want(404, "GET", path, "").Header.Get("X-Cartwheel-Context")
@@ -268,11 +259,11 @@ func TestExpiredFirstValueIsReapedDespiteItsRequestID(t *testing.T) {
 		put := func(key string, headers ...string) {
 			nodes[0].Want(204, "PUT", "/v1/buckets/b/keys/"+key+"?ttl=1", "1", headers...)
 		}
-		put("numbered", numberedAttempt(1, 1)...)
+		put("numbered", staged.NumberedAttempt(1, 1)...)
 		put("unnumbered", "X-Cartwheel-Request-Id", fmt.Sprintf("%032x", 2))
 		put("idempotent", "Idempotency-Key", "event-1")
-		put("overwritten", numberedAttempt(3, 1)...)
-		put("overwritten", numberedAttempt(4, 1)...)
+		put("overwritten", staged.NumberedAttempt(3, 1)...)
+		put("overwritten", staged.NumberedAttempt(4, 1)...)
 		env.AwaitReaped(nodes, "numbered", "unnumbered")
 		time.Sleep(nodetest.ReapWait)
 		for _, key := range []string{"idempotent", "overwritten"} {
@@ -286,7 +277,7 @@ func TestExpiredFirstValueIsReapedDespiteItsRequestID(t *testing.T) {
 func TestPeerCallsOfAPut(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := startInOrder(env, 3, `{}`)[0]
+		m := staged.StartInOrder(env, 3, `{}`)[0]
 		for _, test := range []struct {
 			path    string
 			headers func(id int) []string
@@ -294,7 +285,7 @@ func TestPeerCallsOfAPut(t *testing.T) {
 		}{
 			{"/buckets/b/keys/k", func(int) []string { return []string{"Content-Type", "text/plain"} }, 2},
 			{"/v1/buckets/b/keys/k", func(int) []string { return nil }, 3},
-			{"/v1/buckets/b/keys/k", firstAttempt, 3},
+			{"/v1/buckets/b/keys/k", staged.FirstAttempt, 3},
 		} {
 			var counts []uint64
 			for id := range 3 {

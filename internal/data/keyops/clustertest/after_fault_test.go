@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // A mechanism that protects a node during a fault must not delay or refuse requests after that fault. All durations in this
@@ -54,12 +55,12 @@ func TestHealthyOwnerForwardsNothingAfterABurst(t *testing.T) {
 func TestAllReplicasServeSoonAfterAPause(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3, `{}`)
+		nodes := staged.StartInOrder(env, 3, `{}`)
 
 		countFailures := func(method, query string) int {
 			failures := make(chan struct{}, 32)
 			together(cap(failures), func(i int) {
-				resp, err := nodes[0].Request(method, fmt.Sprint(v1Key, i, query), "", nodetest.AsText...)
+				resp, err := nodes[0].Request(method, fmt.Sprint(staged.V1Key, i, query), "", nodetest.AsText...)
 				if err != nil || resp.Status >= 500 {
 					failures <- struct{}{}
 				}

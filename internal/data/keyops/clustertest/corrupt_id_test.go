@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/storage"
 	"cartwheel/storage/storagetest"
 )
@@ -22,7 +23,7 @@ func TestCorruptStoredIDNeedsNoOperator(t *testing.T) {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := env.StartCluster(size, nodetest.TwoPartitions)
-				nodes[0].Want(204, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+				nodes[0].Want(204, "PUT", staged.V1Key, "1", staged.UnnumberedAttempt(1)...)
 				time.Sleep(time.Second) // All owners get the id.
 
 				nodes[0].Stop()
@@ -48,7 +49,7 @@ func TestCorruptStoredIDNeedsNoOperator(t *testing.T) {
 					t.Errorf("the node has %d records", records) // The other owners restore the id.
 				}
 				nodetest.Must(t, m.BackupJob().BackupStream(t.Context(), io.Discard))
-				m.AwaitText(v1Key, "1")
+				m.AwaitText(staged.V1Key, "1")
 			})
 		})
 	}
@@ -62,7 +63,7 @@ func TestCorruptStoredIDOnAFullDiskCausesNoLoop(t *testing.T) {
 
 		nodes := env.StartCluster(1, nodetest.TwoPartitions, disks.Attach(t, diskBytes))
 		disk := disks[nodes[0].Config.Name]
-		nodes[0].Want(204, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+		nodes[0].Want(204, "PUT", staged.V1Key, "1", staged.UnnumberedAttempt(1)...)
 		time.Sleep(time.Second) // The node marks the id as applied.
 
 		nodes[0].Stop()
@@ -78,7 +79,7 @@ func TestCorruptStoredIDOnAFullDiskCausesNoLoop(t *testing.T) {
 
 		disk.Store(0)
 		env.Await("read-only mode", m.IsReadOnly)
-		m.Want(503, "PUT", v1Key, "1", unnumberedAttempt(1)...)
+		m.Want(503, "PUT", staged.V1Key, "1", staged.UnnumberedAttempt(1)...)
 		time.Sleep(time.Second)
 
 		before := m.Store.Stats().Drops

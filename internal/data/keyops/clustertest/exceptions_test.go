@@ -8,6 +8,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // Each of these tests stages one exception from docs/develop/retries.md, and most also stage a similar case that is
@@ -15,15 +16,15 @@ import (
 
 func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "a put and an increment", func(_ *testing.T, c *stagedCluster) {
-		call{"PUT", plainKey, "1"}.wantSuccess(c.forwarder)
-		call{"PUT", plainKey, "2"}.wantSuccess(c.other)
-		call{"PUT", plainKey, "1"}.wantSuccess(c.forwarder)
-		c.wantValues(c.other, plainKey, "1")
+	staged.Run(t, "a put and an increment", func(_ *testing.T, c *staged.Cluster) {
+		staged.NewCall("PUT", staged.PlainKey, "1").WantSuccess(c.Forwarder)
+		staged.NewCall("PUT", staged.PlainKey, "2").WantSuccess(c.Other)
+		staged.NewCall("PUT", staged.PlainKey, "1").WantSuccess(c.Forwarder)
+		c.WantValues(c.Other, staged.PlainKey, "1")
 
-		call{"POST", counterKey, "5"}.wantSuccess(c.forwarder)
-		call{"POST", counterKey, "5"}.wantSuccess(c.forwarder)
-		c.wantValues(c.other, counterKey, "10")
+		staged.NewCall("POST", staged.CounterKey, "5").WantSuccess(c.Forwarder)
+		staged.NewCall("POST", staged.CounterKey, "5").WantSuccess(c.Forwarder)
+		c.WantValues(c.Other, staged.CounterKey, "10")
 	})
 }
 
@@ -39,23 +40,23 @@ func TestForwardedWriteOutlivesItsClientByOneLease(t *testing.T) {
 		"with a request id": {fmt.Sprintf("X-Cartwheel-Request-Id: %032x\r\n", 1), 0, "2"},
 	}
 	for name, test := range longtest.SampleByName(t, cases, "after the lease") {
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			conn := connect(c.forwarder)
-			hearOwners(c.forwarder)
-			c.Net.Cut(c.forwarder.Host(), c.owners[0].Host())
+		staged.Run(t, name, func(t *testing.T, c *staged.Cluster) {
+			conn := connect(c.Forwarder)
+			hearOwners(c.Forwarder)
+			c.Net.Cut(c.Forwarder.Host(), c.Owners[0].Host())
 
 			_, err := fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Type: application/json\r\nContent-Length: 1\r\n\r\n1",
-				lwwKey, test.header)
+				staged.LWWKey, test.header)
 			nodetest.Must(t, err)
 			time.Sleep(300 * time.Millisecond)
 			nodetest.Must(t, conn.Close())
 
-			c.other.Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
-			call{"PUT", lwwKey, "2"}.wantSuccess(c.other)
+			c.Other.Want(204, "PUT", staged.LWWKey, "1", staged.NumberedAttempt(1, 2)...)
+			staged.NewCall("PUT", staged.LWWKey, "2").WantSuccess(c.Other)
 
 			time.Sleep(test.delay)
 			c.Net.HealAll()
-			c.wantAfterRepair(lwwKey, test.want)
+			c.WantAfterRepair(staged.LWWKey, test.want)
 		})
 	}
 }
@@ -70,20 +71,20 @@ func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {
 		restarted       []int
 		want            string
 	}{
-		"100 first attempts":             {plainKey, 100, 1, []int{1, 2}, "3"},
-		"63 retries":                     {plainKey, 63, 2, []int{1, 2}, "3"},
-		"64 retries":                     {plainKey, 64, 2, []int{1, 2}, "1,3"},
-		"64 retries and last-write-wins": {lwwKey, 64, 2, []int{1, 2}, "3"},
-		"64 retries and one restart":     {plainKey, 64, 2, []int{2}, "3"},
-		"64 retries and no restart":      {plainKey, 64, 2, nil, "3"},
+		"100 first attempts":             {staged.PlainKey, 100, 1, []int{1, 2}, "3"},
+		"63 retries":                     {staged.PlainKey, 63, 2, []int{1, 2}, "3"},
+		"64 retries":                     {staged.PlainKey, 64, 2, []int{1, 2}, "1,3"},
+		"64 retries and last-write-wins": {staged.LWWKey, 64, 2, []int{1, 2}, "3"},
+		"64 retries and one restart":     {staged.PlainKey, 64, 2, []int{2}, "3"},
+		"64 retries and no restart":      {staged.PlainKey, 64, 2, nil, "3"},
 	}
 	for name, test := range longtest.SampleByName(t, cases, "63 retries") {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			c.repeatBesideIsolatedOwner(call{"PUT", test.path, "1"})
-			c.overwrite(c.owners[1], test.path, "", test.writes, test.attempt)
-			c.restartOwners(test.restarted...)
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			repeatBesideIsolatedOwner(c, staged.NewCall("PUT", test.path, "1"))
+			c.Overwrite(c.Owners[1], test.path, "", test.writes, test.attempt)
+			c.RestartOwners(test.restarted...)
 
-			c.wantAfterRepair(test.path, test.want)
+			c.WantAfterRepair(test.path, test.want)
 		})
 	}
 }
@@ -96,26 +97,26 @@ func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 		writes int
 		want   string
 	}{
-		"a quiet key":                    {lwwKey, 15, "3"},
-		"a busy key":                     {plainKey, 16, "1,3"},
-		"a busy key and last-write-wins": {lwwKey, 16, "1"},
+		"a quiet key":                    {staged.LWWKey, 15, "3"},
+		"a busy key":                     {staged.PlainKey, 16, "1,3"},
+		"a busy key and last-write-wins": {staged.LWWKey, 16, "1"},
 	}
 	for name, test := range longtest.SampleByName(t, cases, "a quiet key") {
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			smallSide := []*nodetest.Node{c.owners[0], c.other}
-			status := c.forwardDuring(func() {
-				c.separate(smallSide, c.owners[1:]...)
-				c.holdReplies()
-			}, call{"PUT", test.path, "1"})
-			c.separate(smallSide, c.forwarder)
+		staged.Run(t, name, func(t *testing.T, c *staged.Cluster) {
+			smallSide := []*nodetest.Node{c.Owners[0], c.Other}
+			status := forwardDuring(c, func() {
+				c.Separate(smallSide, c.Owners[1:]...)
+				c.HoldReplies()
+			}, staged.NewCall("PUT", test.path, "1"))
+			c.Separate(smallSide, c.Forwarder)
 
-			c.overwrite(c.owners[0], test.path, "&w=1&dw=1", test.writes, 1)
-			c.Net.Heal(c.owners[1].Host(), c.forwarder.Host())
+			c.Overwrite(c.Owners[0], test.path, "&w=1&dw=1", test.writes, 1)
+			c.Net.Heal(c.Owners[1].Host(), c.Forwarder.Host())
 			if got := status(); got != 204 {
 				t.Fatalf("the repeat got status %d", got)
 			}
 
-			c.wantAfterRepair(test.path, test.want)
+			c.WantAfterRepair(test.path, test.want)
 		})
 	}
 }
@@ -125,20 +126,20 @@ func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 	longtest.Heavy(t)
 	cases := map[string]string{"put": "3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"}
 	for name, want := range longtest.SampleByName(t, cases, "put") {
-		test := sentOnceCases()[name]
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			first := c.owners[0]
-			second := c.owners[1]
-			others := []*nodetest.Node{first, c.owners[2], c.other, c.forwarder}
-			test.before.wantSuccess(c.other)
+		test := staged.Cases()[name]
+		staged.Run(t, name, func(t *testing.T, c *staged.Cluster) {
+			first := c.Owners[0]
+			second := c.Owners[1]
+			others := []*nodetest.Node{first, c.Owners[2], c.Other, c.Forwarder}
+			test.Before.WantSuccess(c.Other)
 
 			coordinated := second.Node.Coordinator().Stats().Coordinated
-			status := c.forwardDuring(func() {
-				for _, m := range c.nodes[1:] {
+			status := forwardDuring(c, func() {
+				for _, m := range c.Nodes[1:] {
 					c.Net.Cut(first.Host(), m.Host())
 				}
-				c.Net.SetLink(c.owners[2].Host(), second.Host(), memnet.Link{Delay: 100 * time.Millisecond})
-			}, test.write)
+				c.Net.SetLink(c.Owners[2].Host(), second.Host(), memnet.Link{Delay: 100 * time.Millisecond})
+			}, test.Write)
 			for start := time.Now(); second.Node.Coordinator().Stats().Coordinated == coordinated; time.Sleep(time.Millisecond) {
 				if time.Since(start) > 2*time.Second {
 					t.Fatal("the repeat has not reached the second owner")
@@ -151,7 +152,7 @@ func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 				c.Net.Cut(second.Host(), m.Host())
 			}
 			time.Sleep(110 * time.Millisecond) // That reply arrives.
-			c.separate(others, second)
+			c.Separate(others, second)
 			if second.Store.Stats().Puts == puts {
 				t.Fatal("the second owner has not stored the repeat")
 			}
@@ -162,8 +163,8 @@ func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 			if got := status(); got != 204 {
 				t.Fatalf("the write got status %d", got)
 			}
-			test.later(c, first)
-			c.wantAfterRepair(test.write.path, want)
+			test.Later(c, first)
+			c.WantAfterRepair(test.Write.Path, want)
 		})
 	}
 }
@@ -171,32 +172,32 @@ func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 // Broken connections lose the first attempt's copies, and all owners then acknowledge the later writes.
 func TestRepeatIsRefusedIfTheCopiesOfItsWriteWereLost(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "last-write-wins", func(t *testing.T, c *stagedCluster) {
-		first := c.owners[0]
+	staged.Run(t, "last-write-wins", func(t *testing.T, c *staged.Cluster) {
+		first := c.Owners[0]
 		first.SetProps(204, "lww", `{"pw":2}`)
-		c.AwaitMetadata(c.nodes)
+		c.AwaitMetadata(c.Nodes)
 
-		status := c.forwardDuring(func() {
-			c.separate(c.owners[1:], first)
-			c.holdReplies()
-		}, call{"PUT", lwwKey, "1"})
+		status := forwardDuring(c, func() {
+			c.Separate(c.Owners[1:], first)
+			c.HoldReplies()
+		}, staged.NewCall("PUT", staged.LWWKey, "1"))
 
-		for _, m := range c.owners[1:] {
+		for _, m := range c.Owners[1:] {
 			c.Net.Reset(first.Host(), m.Host())
 			c.Net.Heal(first.Host(), m.Host())
 			c.Net.Heal(m.Host(), first.Host())
 		}
 		time.Sleep(10 * time.Millisecond) // The owners reconnect.
 		for i := range 20 {
-			first.Want(204, "PUT", lwwKey+"?pw=3", "3", numberedAttempt(1000+i, 1)...)
+			first.Want(204, "PUT", staged.LWWKey+"?pw=3", "3", staged.NumberedAttempt(1000+i, 1)...)
 		}
 
-		c.separate(c.nodes[1:], first)
-		c.Net.Heal(c.owners[1].Host(), c.forwarder.Host())
+		c.Separate(c.Nodes[1:], first)
+		c.Net.Heal(c.Owners[1].Host(), c.Forwarder.Host())
 		if got := status(); got != 503 {
 			t.Fatalf("the repeat got status %d", got)
 		}
-		c.wantAfterRepair(lwwKey, "3")
+		c.WantAfterRepair(staged.LWWKey, "3")
 	})
 }
 
@@ -210,16 +211,16 @@ func TestRetryInAnotherZoneMissesItsFirstAttempt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 				nodes := env.StartDataCentres([]string{"a", "b"})
-				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
+				c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes}
 				nodes[0].SetProps(204, "lww", `{"allow_mult":false,"n_val":6,"r":"local_quorum","w":"local_quorum"}`)
 				env.AwaitInSync(nodes)
 				env.CutApart(nodes[:3], nodes[3:])
 
-				nodes[0].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 1)...)
-				c.overwrite(nodes[0], lwwKey, "", 16, 1)
-				nodes[test.retryAt].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
+				nodes[0].Want(204, "PUT", staged.LWWKey, "1", staged.NumberedAttempt(1, 1)...)
+				c.Overwrite(nodes[0], staged.LWWKey, "", 16, 1)
+				nodes[test.retryAt].Want(204, "PUT", staged.LWWKey, "1", staged.NumberedAttempt(1, 2)...)
 
-				c.wantAfterRepair(lwwKey, test.want)
+				c.WantAfterRepair(staged.LWWKey, test.want)
 			})
 		})
 	}

@@ -8,16 +8,10 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
-
-// forwardOnce deletes a missing key through a node that is not its owner. The first owner refuses the first write that
-// a node forwards, and issues the time for later leases with that refusal.
-func forwardOnce(via *nodetest.Node, path string) {
-	context := via.Want(http.StatusNotFound, "GET", "/v1"+path, "").Header.Get("X-Cartwheel-Context")
-	via.Want(http.StatusNoContent, "DELETE", "/v1"+path, "", "X-Cartwheel-Context", context)
-}
 
 // hearOwners lets a node hear from all owners of the key k, so that it forwards its next writes without a ping.
 func hearOwners(via *nodetest.Node) {
@@ -72,7 +66,7 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 					for _, i := range list[1:] {
 						others = append(others, nodes[i].Host())
 					}
-					forwardOnce(nonOwner, path)
+					staged.ForwardOnce(nonOwner, path)
 					inject(env, unresponsive, others)
 					nonOwner.Want(http.StatusNoContent, "PUT", path, "v0", append(c.headers, plain...)...)
 					read := second.Want(http.StatusOK, "GET", path, "")
@@ -120,7 +114,7 @@ func TestForwardedAgainToABusyKey(t *testing.T) {
 			const path = "/buckets/b/keys/k"
 			list := nodetest.PreferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
 			first, other, nonOwner := nodes[list[0]], nodes[list[3]], nodes[list[4]]
-			forwardOnce(nonOwner, path)
+			staged.ForwardOnce(nonOwner, path)
 			env.Net.Cut(first.Host(), nonOwner.Host())
 			done := make(chan struct{})
 			go func() { defer close(done); nonOwner.Put("k", "v0") }()

@@ -6,6 +6,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 var routesThatGenerateKeys = []string{
@@ -23,15 +24,15 @@ func postForKey(m *nodetest.Node, route, body string, headers ...string) string 
 func TestAttemptsOfAPostCreateOneKey(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4, `{}`)
+		nodes := staged.StartInOrder(env, 4, `{}`)
 		nodes[0].SetProps(204, "lww", `{"allow_mult":false}`)
 		nodes[0].SetProps(204, "guarded", `{"require_context":true}`)
 		nodes[0].SetProps(204, "single", `{"n_val":1}`)
-		numbered := numberedAttempt(1, 2)
+		numbered := staged.NumberedAttempt(1, 2)
 		unnumbered := numbered[:4]
 
 		for _, route := range routesThatGenerateKeys {
-			key := postForKey(nodes[0], route, "5", numberedAttempt(1, 1)...)
+			key := postForKey(nodes[0], route, "5", staged.NumberedAttempt(1, 1)...)
 			env.AwaitMetadata(nodes)
 			retryEverywhere := func() {
 				for _, m := range nodes {
@@ -75,7 +76,7 @@ func TestDifferentPostsGetDifferentKeys(t *testing.T) {
 
 			wantNewKey("5", asJSON...)
 			wantNewKey("6", asJSON...)
-			wantNewKey("5", numberedAttempt(2, 1)...)
+			wantNewKey("5", staged.NumberedAttempt(2, 1)...)
 			wantNewKey("5", nodetest.AsJSON...)
 			wantNewKey("5", nodetest.AsJSON...)
 			if !strings.HasSuffix(route, "/datatypes") {
@@ -94,7 +95,7 @@ func TestRequestIDChangesNoErrorOfAPost(t *testing.T) {
 			// This is the digest of an empty body, which a second read of the request would find.
 			digest := []string{"Content-MD5", "1B2M2Y8AsgTpgAmY7PhCfg=="}
 			want := m.Want(400, "POST", route, "5", nodetest.WithHeaders(digest, nodetest.AsJSON...)...)
-			got := m.Want(400, "POST", route, "5", nodetest.WithHeaders(digest, numberedAttempt(1, 1)...)...)
+			got := m.Want(400, "POST", route, "5", nodetest.WithHeaders(digest, staged.NumberedAttempt(1, 1)...)...)
 			if got.Body != want.Body {
 				t.Errorf("%s returns %v with an id, and %v without", route, got, want)
 			}

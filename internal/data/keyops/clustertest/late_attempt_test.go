@@ -7,40 +7,26 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
-	"cartwheel/node"
-	"cartwheel/storage"
+	"cartwheel/internal/testkit/staged"
 )
-
-// startInOrder returns the nodes of a new cluster in the preference order of every key. Bucket b has the given properties.
-func startInOrder(env *nodetest.Env, n int, props string, change ...func(*node.Config)) []*nodetest.Node {
-	nodes := env.StartCluster(n, append(change, func(cfg *node.Config) { cfg.Partitions, cfg.Durability = 1, storage.OS })...)
-	nodes[0].SetProps(204, "b", props)
-	env.AwaitMetadata(nodes)
-	env.AwaitSettled(nodes...)
-	return env.InPreferenceOrder(nodes, "b", "k")
-}
-
-func numberedAttempt(id, attempt int) []string {
-	return []string{"Content-Type", "application/json", "X-Cartwheel-Request-Id", fmt.Sprintf("%032x", id), "X-Cartwheel-Attempt", fmt.Sprint(attempt)}
-}
 
 // The node that wakes up is not an owner. It learns of the retry, but the owner that it would forward to does not ask.
 func TestLateFirstAttemptIsNotForwarded(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		const path = "/buckets/b/keys/k"
-		nodes := startInOrder(env, 4, `{"allow_mult":false}`)
+		nodes := staged.StartInOrder(env, 4, `{"allow_mult":false}`)
 		env.CutApart(nodes[3:], nodes[:3])
 		sentAt := time.Now()
-		nodes[1].Want(204, "PUT", path, "1", timedAttempt(sentAt, 2)...)
+		nodes[1].Want(204, "PUT", path, "1", staged.TimedAttempt(sentAt, 2)...)
 		time.Sleep(62 * time.Second) // The owners remember a value of this age only if it is a retry.
 		for id := 2; id <= 70; id++ {
-			nodes[1].Want(204, "PUT", path, fmt.Sprint(id), numberedAttempt(id, 2)...)
+			nodes[1].Want(204, "PUT", path, fmt.Sprint(id), staged.NumberedAttempt(id, 2)...)
 		}
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
-		nodes[3].Want(503, "PUT", path, "1", timedAttempt(sentAt, 1)...)
-		nodes[3].Want(204, "PUT", path, "69", numberedAttempt(69, 1)...) // The key itself remembers this request.
+		nodes[3].Want(503, "PUT", path, "1", staged.TimedAttempt(sentAt, 1)...)
+		nodes[3].Want(204, "PUT", path, "69", staged.NumberedAttempt(69, 1)...) // The key itself remembers this request.
 		if got := nodes[1].Want(200, "GET", path+"?r=all", "").Body; got != "70" {
 			t.Errorf("the key has %s, want 70", got)
 		}
@@ -52,14 +38,14 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		const path = "/types/c/buckets/b/datatypes/k"
-		nodes := startInOrder(env, 4, `{}`)
+		nodes := staged.StartInOrder(env, 4, `{}`)
 		nodes[0].SetType(204, "c", `{"datatype":"counter"}`)
 		env.AwaitMetadata(nodes)
 		nodetest.PauseRepair(nodes, true)
 		env.CutApart(nodes[3:], nodes[:3])
 		nodes[0].Stop()
 		sentAt := time.Now()
-		nodes[1].Want(204, "POST", path, "5", timedAttempt(sentAt, 2)...)
+		nodes[1].Want(204, "POST", path, "5", staged.TimedAttempt(sentAt, 2)...)
 		nodes[1].Want(204, "DELETE", "/types/c/buckets/b/keys/k", "")
 		time.Sleep(20 * time.Second) // The calls to the missing nodes time out.
 		env.Restart(nodes, 0)
@@ -68,7 +54,7 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 		env.AwaitUp(nodes...)
 		env.Net.Pause(nodes[0].Host()) // Read repair must not arrive before the increment.
 		time.AfterFunc(150*time.Millisecond, func() { env.Net.Resume(nodes[0].Host()) })
-		nodes[3].Want(204, "POST", path, "5", timedAttempt(sentAt, 1)...)
+		nodes[3].Want(204, "POST", path, "5", staged.TimedAttempt(sentAt, 1)...)
 		nodes[1].Want(404, "GET", path+"?r=all", "")
 	})
 }
@@ -77,7 +63,7 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 func TestRecoveringSurvivorAcceptsWrites(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3, `{}`)
+		nodes := staged.StartInOrder(env, 3, `{}`)
 		nodes[0].Put("k", "v")
 		nodes[2].Stop()
 		nodes[0].Stop()
@@ -87,16 +73,16 @@ func TestRecoveringSurvivorAcceptsWrites(t *testing.T) {
 		env.Net.Pause(nodes[1].Host())
 		defer env.Net.Resume(nodes[1].Host())
 		time.Sleep(1600 * time.Millisecond)
-		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", firstAttempt(1)...)
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", staged.FirstAttempt(1)...)
 	})
 }
 
 func TestLoneSurvivorCountsNoFailures(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3, `{"notfound_ok":false}`)
+		nodes := staged.StartInOrder(env, 3, `{"notfound_ok":false}`)
 		env.CutApart(nodes[:1], nodes[1:])
-		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", "1", firstAttempt(1)...)
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", "1", staged.FirstAttempt(1)...)
 		if s := nodes[0].Node.Coordinator().Stats(); s.Unsatisfied+s.Timeouts > 0 {
 			t.Errorf("a successful write counts as %d quorum failures and %d timeouts", s.Unsatisfied, s.Timeouts)
 		}

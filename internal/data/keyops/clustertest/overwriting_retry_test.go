@@ -7,28 +7,29 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // Only the third owner remembers the first attempt, and the precheck reads the other two.
 func TestPrecheckedRetryAsksTheOtherOwners(t *testing.T) {
 	longtest.Heavy(t)
-	for name, write := range map[string]call{
-		"a put without a context": {"PUT", "/v1" + lwwKey, "1"},
-		"a delete":                {"DELETE", "/v1" + lwwKey, ""},
+	for name, write := range map[string]staged.Call{
+		"a put without a context": staged.NewCall("PUT", "/v1"+staged.LWWKey, "1"),
+		"a delete":                staged.NewCall("DELETE", "/v1"+staged.LWWKey, ""),
 	} {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			call{"PUT", lwwKey + "?w=all", "0"}.wantSuccess(c.other)
-			c.other.Want(204, write.method, write.path+"?w=all", write.body, numberedAttempt(1, 1)...)
-			c.overwrite(c.other, lwwKey, "&w=all", 20, 1)
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			staged.NewCall("PUT", staged.LWWKey+"?w=all", "0").WantSuccess(c.Other)
+			c.Other.Want(204, write.Method, write.Path+"?w=all", write.Body, staged.NumberedAttempt(1, 1)...)
+			c.Overwrite(c.Other, staged.LWWKey, "&w=all", 20, 1)
 
-			c.restartOwners(0, 1)
-			c.AwaitUp(c.nodes...)
-			c.AwaitSettled(c.nodes...)
-			c.Net.SetLink(c.owners[2].Host(), c.owners[0].Host(), memnet.Link{Delay: 5 * time.Millisecond})
+			c.RestartOwners(0, 1)
+			c.AwaitUp(c.Nodes...)
+			c.AwaitSettled(c.Nodes...)
+			c.Net.SetLink(c.Owners[2].Host(), c.Owners[0].Host(), memnet.Link{Delay: 5 * time.Millisecond})
 			time.Sleep(15 * time.Second)
 
-			c.owners[0].Want(204, write.method, write.path, write.body, numberedAttempt(1, 2)...)
-			c.wantValues(c.other, lwwKey+"?r=all", "3")
+			c.Owners[0].Want(204, write.Method, write.Path, write.Body, staged.NumberedAttempt(1, 2)...)
+			c.WantValues(c.Other, staged.LWWKey+"?r=all", "3")
 		})
 	}
 }
@@ -36,17 +37,17 @@ func TestPrecheckedRetryAsksTheOtherOwners(t *testing.T) {
 func TestLastWriteWinsRetryAtAReadOnlyOwner(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
-		nodes := startInOrder(env, 3, `{"allow_mult":false}`, disks.Attach(t, 1<<40))
-		c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
+		nodes := staged.StartInOrder(env, 3, `{"allow_mult":false}`, disks.Attach(t, 1<<40))
+		c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes}
 		disks[nodes[0].Config.Name].Store(0)
 		env.Await("the first owner to be read-only", nodes[0].IsReadOnly)
 		time.Sleep(15 * time.Second)
 
-		nodes[0].Want(204, "PUT", plainKey, "1", numberedAttempt(1, 1)...)
-		c.overwrite(nodes[1], plainKey, "", 20, 1)
+		nodes[0].Want(204, "PUT", staged.PlainKey, "1", staged.NumberedAttempt(1, 1)...)
+		c.Overwrite(nodes[1], staged.PlainKey, "", 20, 1)
 
-		nodes[0].Want(204, "PUT", plainKey, "1", numberedAttempt(1, 2)...)
-		c.wantValues(nodes[1], plainKey, "3")
+		nodes[0].Want(204, "PUT", staged.PlainKey, "1", staged.NumberedAttempt(1, 2)...)
+		c.WantValues(nodes[1], staged.PlainKey, "3")
 	})
 }
 
@@ -60,7 +61,7 @@ func TestRetriedDeleteSucceedsOnFullDisks(t *testing.T) {
 
 		env.CutApart(nodes[:1], nodes[1:])
 		for _, m := range nodes {
-			m.Want(204, "PUT", lwwKey+"?w=1&dw=1", "1", nodetest.AsText...)
+			m.Want(204, "PUT", staged.LWWKey+"?w=1&dw=1", "1", nodetest.AsText...)
 			stats := m.Store.Stats()
 			disks[m.Config.Name].Add(stats.FloorBytes - stats.FreeBytes - 1<<20)
 			env.Await("read-only mode", m.IsReadOnly)
@@ -69,9 +70,9 @@ func TestRetriedDeleteSucceedsOnFullDisks(t *testing.T) {
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
 		time.Sleep(15 * time.Second) // The circuit breakers close.
-		context := nodes[0].Want(200, "GET", "/v1"+lwwKey, "").Header.Get("X-Cartwheel-Context")
+		context := nodes[0].Want(200, "GET", "/v1"+staged.LWWKey, "").Header.Get("X-Cartwheel-Context")
 
-		nodes[0].Want(204, "DELETE", "/v1"+lwwKey, "", append(timedAttempt(time.Now(), 2), "X-Cartwheel-Context", context)...)
-		nodes[1].Want(404, "GET", lwwKey, "")
+		nodes[0].Want(204, "DELETE", "/v1"+staged.LWWKey, "", append(staged.TimedAttempt(time.Now(), 2), "X-Cartwheel-Context", context)...)
+		nodes[1].Want(404, "GET", staged.LWWKey, "")
 	})
 }

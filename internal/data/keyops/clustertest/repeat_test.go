@@ -6,15 +6,16 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // repeatBesideIsolatedOwner leaves the first attempt of a write with the first owner alone, and waits for the repeat.
-func (c *stagedCluster) repeatBesideIsolatedOwner(write call) {
-	status := c.forwardDuring(func() {
-		c.separate(c.nodes[1:4], c.owners[0])
-		c.Net.Cut(c.owners[0].Host(), c.forwarder.Host())
+func repeatBesideIsolatedOwner(c *staged.Cluster, write staged.Call) {
+	status := forwardDuring(c, func() {
+		c.Separate(c.Nodes[1:4], c.Owners[0])
+		c.Net.Cut(c.Owners[0].Host(), c.Forwarder.Host())
 	}, write)
-	c.separate(c.owners[:1], c.forwarder)
+	c.Separate(c.Owners[:1], c.Forwarder)
 
 	if got := status(); got != 204 {
 		c.T.Fatalf("the repeat got status %d", got)
@@ -24,60 +25,60 @@ func (c *stagedCluster) repeatBesideIsolatedOwner(write call) {
 // No client retries anything.
 func TestIsolatedCopyOfAnUpdateHasNoEffect(t *testing.T) {
 	longtest.Heavy(t)
-	addTea := call{"POST", setKey, `{"add":"tea"}`}
+	addTea := staged.NewCall("POST", staged.SetKey, `{"add":"tea"}`)
 	cases := map[string]bool{"a quiet set": false, "a busy set": true}
 	for name, isBusy := range longtest.SampleByName(t, cases, "a busy set") {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			addTea.wantSuccess(c.other)
-			c.repeatBesideIsolatedOwner(call{"POST", setKey, `{"add":"milk"}`})
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			addTea.WantSuccess(c.Other)
+			repeatBesideIsolatedOwner(c, staged.NewCall("POST", staged.SetKey, `{"add":"milk"}`))
 
-			call{"POST", setKey, `{"remove":"milk"}`}.wantSuccess(c.owners[1])
+			staged.NewCall("POST", staged.SetKey, `{"remove":"milk"}`).WantSuccess(c.Owners[1])
 			if isBusy {
-				sendBurst(c.owners[1], addTea)
+				staged.SendBurst(c.Owners[1], addTea)
 			}
-			c.wantAfterRepair(setKey, `["tea"]`)
+			c.WantAfterRepair(staged.SetKey, `["tea"]`)
 		})
 	}
 
 	for name, want := range map[string]string{"a counter that is busy on one side": "1301", "a counter that is busy on both sides": "1601"} {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			addOne := call{"POST", counterKey, "1"}
-			addOne.wantSuccess(c.other)
-			c.repeatBesideIsolatedOwner(call{"POST", counterKey, "1000"})
-			c.CutApart(c.nodes[:1], c.nodes[1:])
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			addOne := staged.NewCall("POST", staged.CounterKey, "1")
+			addOne.WantSuccess(c.Other)
+			repeatBesideIsolatedOwner(c, staged.NewCall("POST", staged.CounterKey, "1000"))
+			c.CutApart(c.Nodes[:1], c.Nodes[1:])
 			time.Sleep(20 * time.Second) // Broken connections discard the data that the cuts have held back.
 
-			sendBurst(c.owners[1], addOne)
+			staged.SendBurst(c.Owners[1], addOne)
 			if want == "1601" {
-				sendBurst(c.owners[0], call{"POST", counterKey + "?w=1&dw=1", "1"})
+				staged.SendBurst(c.Owners[0], staged.NewCall("POST", staged.CounterKey+"?w=1&dw=1", "1"))
 			}
-			c.wantAfterRepair(counterKey, want)
+			c.WantAfterRepair(staged.CounterKey, want)
 		})
 	}
 }
 
 func TestRemoveTakesBothCopiesOfAnAdd(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "a set", func(_ *testing.T, c *stagedCluster) {
-		c.CutApart(c.nodes[:1], c.nodes[1:])
-		call{"POST", setKey + alone, `{"add":"milk"}`}.wantSuccess(c.owners[0])
+	staged.Run(t, "a set", func(_ *testing.T, c *staged.Cluster) {
+		c.CutApart(c.Nodes[:1], c.Nodes[1:])
+		staged.NewCall("POST", staged.SetKey+staged.Alone, `{"add":"milk"}`).WantSuccess(c.Owners[0])
 		sentAt := time.Now()
-		c.owners[0].Want(204, "POST", setKey+alone, `{"add":"tea"}`, timedAttempt(sentAt, 1)...)
+		c.Owners[0].Want(204, "POST", staged.SetKey+staged.Alone, `{"add":"tea"}`, staged.TimedAttempt(sentAt, 1)...)
 
-		c.other.Want(204, "POST", setKey+"?pw=2", `{"add":"tea"}`, timedAttempt(sentAt, 2)...)
-		removeTea(c.other, "?pr=2").wantSuccess(c.other)
-		c.wantAfterRepair(setKey, `["milk"]`)
+		c.Other.Want(204, "POST", staged.SetKey+"?pw=2", `{"add":"tea"}`, staged.TimedAttempt(sentAt, 2)...)
+		staged.RemoveTea(c.Other, "?pr=2").WantSuccess(c.Other)
+		c.WantAfterRepair(staged.SetKey, `["milk"]`)
 	})
 }
 
 func TestUnnumberedAttemptsDisplaceNoRepeat(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "100 later writes", func(_ *testing.T, c *stagedCluster) {
-		c.repeatBesideIsolatedOwner(call{"PUT", plainKey, "1"})
+	staged.Run(t, "100 later writes", func(_ *testing.T, c *staged.Cluster) {
+		repeatBesideIsolatedOwner(c, staged.NewCall("PUT", staged.PlainKey, "1"))
 		for i := range 100 {
-			c.owners[1].Want(204, "PUT", "/v1"+plainKey, "3", numberedAttempt(1000+i, 0)[:4]...)
+			c.Owners[1].Want(204, "PUT", "/v1"+staged.PlainKey, "3", staged.NumberedAttempt(1000+i, 0)[:4]...)
 		}
-		c.wantAfterRepair(plainKey, "3")
+		c.WantAfterRepair(staged.PlainKey, "3")
 	})
 }
 
@@ -85,24 +86,24 @@ func TestUnnumberedAttemptsDisplaceNoRepeat(t *testing.T) {
 func TestRepeatWithAReusedIDIsNotDropped(t *testing.T) {
 	longtest.Heavy(t)
 	for name, isRepeated := range map[string]bool{"no fault": false, "the first owner is cut off": true} {
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+		staged.Run(t, name, func(t *testing.T, c *staged.Cluster) {
 			sentAt := time.Now()
-			c.other.Want(204, "PUT", plainKey, "1", timedAttempt(sentAt, 1)...)
-			c.overwrite(c.other, plainKey, "", 20, 1)
-			_, context := c.read(c.forwarder, plainKey)
+			c.Other.Want(204, "PUT", staged.PlainKey, "1", staged.TimedAttempt(sentAt, 1)...)
+			c.Overwrite(c.Other, staged.PlainKey, "", 20, 1)
+			_, context := c.Read(c.Forwarder, staged.PlainKey)
 
-			hearOwners(c.forwarder)
+			hearOwners(c.Forwarder)
 			if isRepeated {
-				c.separate(c.nodes[1:], c.owners[0])
+				c.Separate(c.Nodes[1:], c.Owners[0])
 			}
-			resp, err := c.forwarder.Request("PUT", "/v1"+plainKey, "4", append(timedAttempt(sentAt, 1), "X-Cartwheel-Context", context)...)
+			resp, err := c.Forwarder.Request("PUT", "/v1"+staged.PlainKey, "4", append(staged.TimedAttempt(sentAt, 1), "X-Cartwheel-Context", context)...)
 			nodetest.Must(t, err)
 
 			want := "3"
 			if resp.Status == 204 {
 				want = "4"
 			}
-			c.wantAfterRepair(plainKey, want)
+			c.WantAfterRepair(staged.PlainKey, want)
 		})
 	}
 }

@@ -9,10 +9,9 @@ import (
 
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 )
-
-const v1Key = "/v1/buckets/b/keys/k"
 
 // wantV1Values fails the test unless the replicas of v1Key together have exactly these values.
 func wantV1Values(t *testing.T, m *nodetest.Node, values ...string) {
@@ -22,7 +21,7 @@ func wantV1Values(t *testing.T, m *nodetest.Node, values ...string) {
 		status = 409
 	}
 
-	resp := m.Want(status, "GET", v1Key+"?format=json&r=all", "")
+	resp := m.Want(status, "GET", staged.V1Key+"?format=json&r=all", "")
 	for _, v := range values {
 		nodetest.WantContains(t, resp, `"value":"`+v+`"`)
 	}
@@ -43,8 +42,8 @@ func TestPutWithoutContextReplaces(t *testing.T) {
 			if i%5 == 0 {
 				headers = []string{"Idempotency-Key", fmt.Sprint(i)}
 			}
-			nodes[i%len(nodes)].Want(204, "PUT", v1Key, fmt.Sprint(i), headers...)
-			if got := nodes[(i+1)%len(nodes)].Want(200, "GET", v1Key, "").Body; got != fmt.Sprint(i) {
+			nodes[i%len(nodes)].Want(204, "PUT", staged.V1Key, fmt.Sprint(i), headers...)
+			if got := nodes[(i+1)%len(nodes)].Want(200, "GET", staged.V1Key, "").Body; got != fmt.Sprint(i) {
 				t.Fatalf("after write %d, the key has %s", i, got)
 			}
 		}
@@ -63,14 +62,14 @@ func TestBurstOfPutsExceedsTheLimitOfSiblings(t *testing.T) {
 				headers = []string{"X-Cartwheel-Request-Id", fmt.Sprintf("%032x", i+1), "X-Cartwheel-Attempt", "1"}
 			}
 			puts.Go(func() {
-				if resp, err := nodes[i%3].Request("PUT", v1Key, fmt.Sprint(i), headers...); err != nil || resp.Status != 204 {
+				if resp, err := nodes[i%3].Request("PUT", staged.V1Key, fmt.Sprint(i), headers...); err != nil || resp.Status != 204 {
 					t.Errorf("put %d returned %v, %v", i, resp, err)
 				}
 			})
 		}
 		puts.Wait()
 
-		nodes[0].Want(204, "PUT", v1Key, "last")
+		nodes[0].Want(204, "PUT", staged.V1Key, "last")
 		wantV1Values(t, nodes[1], "last")
 	})
 }
@@ -78,12 +77,12 @@ func TestBurstOfPutsExceedsTheLimitOfSiblings(t *testing.T) {
 func TestBothSidesOfAPartitionReplaceAndSurvive(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
-		nodes[0].Want(204, "PUT", v1Key+"?w=3", "old")
+		nodes[0].Want(204, "PUT", staged.V1Key+"?w=3", "old")
 		env.CutApart(nodes[:2], nodes[2:])
-		nodes[0].Want(204, "PUT", v1Key, "majority")
+		nodes[0].Want(204, "PUT", staged.V1Key, "majority")
 		start := time.Now() // The clock is simulated.
-		nodes[2].Want(204, "PUT", v1Key+"?w=1", "first")
-		resp := nodes[2].Want(204, "PUT", v1Key+"?w=1", "minority")
+		nodes[2].Want(204, "PUT", staged.V1Key+"?w=1", "first")
+		resp := nodes[2].Want(204, "PUT", staged.V1Key+"?w=1", "minority")
 		if took := time.Since(start); took > 100*time.Millisecond || !strings.Contains(resp.Header.Get("X-Cartwheel-Warning"), "missed its quorum") {
 			t.Errorf("two writes took %v, and the second returned %v", took, resp)
 		}
@@ -99,7 +98,7 @@ func TestRetryWithoutContextSparesLaterWrites(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := env.StartCluster(3)
 				put := func(m *nodetest.Node, query string, id int) {
-					m.Want(204, "PUT", v1Key+query, fmt.Sprint(id), header, fmt.Sprintf("%032x", id), "X-Cartwheel-Attempt", "1")
+					m.Want(204, "PUT", staged.V1Key+query, fmt.Sprint(id), header, fmt.Sprintf("%032x", id), "X-Cartwheel-Attempt", "1")
 				}
 				for id := 1; id <= 70; id++ { // The object itself forgets the first ids.
 					put(nodes[id%3], "", id)
@@ -111,7 +110,7 @@ func TestRetryWithoutContextSparesLaterWrites(t *testing.T) {
 				// The isolated node has the later write, and knows nothing of the acknowledged attempt.
 				env.CutApart(nodes[:2], nodes[2:])
 				put(nodes[0], "", 71)
-				nodes[2].Want(204, "PUT", v1Key+"?w=1", "later")
+				nodes[2].Want(204, "PUT", staged.V1Key+"?w=1", "later")
 				put(nodes[2], "?w=1", 71)
 				env.Net.HealAll()
 				env.AwaitUp(nodes...)
@@ -140,33 +139,33 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 		"the quorum exceeds the cluster": func(t *testing.T, env *nodetest.Env) {
 			m := env.StartCluster(1)[0]
 			m.Put("k", "old")
-			m.Want(204, "PUT", v1Key+"?r=2", "new")
+			m.Want(204, "PUT", staged.V1Key+"?r=2", "new")
 			wantV1Values(t, m, "new")
 		},
 		"the coordinator is stale": func(t *testing.T, env *nodetest.Env) {
 			nodes := env.StartCluster(3)
-			nodes[0].Want(204, "PUT", v1Key+"?w=3", "1")
-			leaveFirstNodeStale(env, nodes, func() { nodes[1].Want(204, "PUT", v1Key, "2") })
-			nodes[0].Want(204, "PUT", v1Key+"?r=all", "3")
+			nodes[0].Want(204, "PUT", staged.V1Key+"?w=3", "1")
+			leaveFirstNodeStale(env, nodes, func() { nodes[1].Want(204, "PUT", staged.V1Key, "2") })
+			nodes[0].Want(204, "PUT", staged.V1Key+"?r=all", "3")
 			nodes[1].Get("k", "3")
 		},
 		"the partition is new": func(t *testing.T, env *nodetest.Env) {
 			nodes := env.StartCluster(3)
 			env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host(), nodes[2].Host()})
 			start := time.Now() // The clock is simulated.
-			if nodes[0].Want(204, "PUT", v1Key+"?w=1", "v"); time.Since(start) > 600*time.Millisecond {
+			if nodes[0].Want(204, "PUT", staged.V1Key+"?w=1", "v"); time.Since(start) > 600*time.Millisecond {
 				t.Errorf("the write took %v", time.Since(start))
 			}
 		},
 		"only one store remembers the first attempt": func(t *testing.T, env *nodetest.Env) {
 			nodes := env.StartCluster(3)
 			leaveFirstNodeStale(env, nodes, func() {
-				nodes[1].Want(204, "PUT", v1Key, "first", retry...)
+				nodes[1].Want(204, "PUT", staged.V1Key, "first", retry...)
 				for i := range 70 {
-					nodes[1].Want(204, "PUT", v1Key, "later", "Idempotency-Key", fmt.Sprint(i), "X-Cartwheel-Attempt", "2")
+					nodes[1].Want(204, "PUT", staged.V1Key, "later", "Idempotency-Key", fmt.Sprint(i), "X-Cartwheel-Attempt", "2")
 				}
 			})
-			nodes[0].Want(503, "PUT", v1Key+"?r=all", "first", retry...)
+			nodes[0].Want(503, "PUT", staged.V1Key+"?r=all", "first", retry...)
 			nodes[1].Get("k", "later")
 		},
 		"the last write wins": func(t *testing.T, env *nodetest.Env) {
@@ -174,20 +173,20 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			nodes[0].SetProps(204, "b", `{"allow_mult":false}`)
 			env.AwaitMetadata(nodes)
 			env.CutApart(nodes[:2], nodes[2:])
-			nodes[2].Want(503, "PUT", v1Key, "v", retry...)
+			nodes[2].Want(503, "PUT", staged.V1Key, "v", retry...)
 			env.CutApart(nodes[2:3], nodes[3:])
-			nodes[3].Want(503, "PUT", v1Key, "v", "Idempotency-Key", "a")
+			nodes[3].Want(503, "PUT", staged.V1Key, "v", "Idempotency-Key", "a")
 		},
 		"the retry goes to another zone": func(t *testing.T, env *nodetest.Env) {
 			nodes := env.StartDataCentres([]string{"a", "b"})
-			nodes[0].Want(204, "PUT", v1Key+"?w=all", "older")
-			nodes[0].Want(204, "PUT", v1Key, "old", "Idempotency-Key", "a")
-			nodes[0].Want(200, "GET", v1Key+"?r=all&read_repair=before", "") // The value reaches the other zone.
+			nodes[0].Want(204, "PUT", staged.V1Key+"?w=all", "older")
+			nodes[0].Want(204, "PUT", staged.V1Key, "old", "Idempotency-Key", "a")
+			nodes[0].Want(200, "GET", staged.V1Key+"?r=all&read_repair=before", "") // The value reaches the other zone.
 			wantV1Values(t, nodes[0], "old")
 			env.CutApart(nodes[:3], nodes[3:])
-			nodes[0].Want(204, "PUT", v1Key, "first", retry...)
-			nodes[3].Want(204, "PUT", v1Key, "later")
-			nodes[3].Want(204, "PUT", v1Key, "first", nodetest.WithHeaders(nodetest.AsText, retry[:2]...)...)
+			nodes[0].Want(204, "PUT", staged.V1Key, "first", retry...)
+			nodes[3].Want(204, "PUT", staged.V1Key, "later")
+			nodes[3].Want(204, "PUT", staged.V1Key, "first", nodetest.WithHeaders(nodetest.AsText, retry[:2]...)...)
 			env.Net.HealAll()
 			env.AwaitUp(nodes...)
 			wantV1Values(t, nodes[0], "first", "later")
@@ -195,8 +194,8 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 		"the first attempt had no prefix": func(t *testing.T, env *nodetest.Env) {
 			m := env.StartCluster(1)[0]
 			m.Want(204, "PUT", "/buckets/b/keys/k", "first", retry...)
-			m.Want(204, "PUT", v1Key, "later")
-			m.Want(204, "PUT", v1Key, "first", retry...)
+			m.Want(204, "PUT", staged.V1Key, "later")
+			m.Want(204, "PUT", staged.V1Key, "first", retry...)
 			wantV1Values(t, m, "later")
 		},
 	} {
@@ -216,7 +215,7 @@ func TestV1IndexesAndFeeds(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
 		m.Want(204, "PUT", "/v1/buckets/b/props", `{"indexes":{"city_bin":"/city"},"changes":"1h"}`)
-		m.Want(204, "PUT", v1Key, `{"a":1}`, "Content-Type", "application/json", "X-Cartwheel-Index-name_bin", "José")
+		m.Want(204, "PUT", staged.V1Key, `{"a":1}`, "Content-Type", "application/json", "X-Cartwheel-Index-name_bin", "José")
 		m.WantKeys("/v1/buckets/b/index/city_bin/Rome", "")
 		m.WantKeys("/v1/buckets/b/index/name_bin/nobody", "")
 		m.WantKeys("/buckets/b/index/citty_bin/Rome", "")
@@ -231,7 +230,7 @@ func TestV1IndexesAndFeeds(t *testing.T) {
 
 		// Watchers share the encodings of an event.
 		riak, v1 := m.OpenFeed("GET", "/buckets/b/changes?values=true"), m.OpenFeed("GET", "/v1/buckets/b/changes?values=true")
-		m.Want(204, "PUT", v1Key, `[2]`, nodetest.AsJSON...)
+		m.Want(204, "PUT", staged.V1Key, `[2]`, nodetest.AsJSON...)
 		riak.Await(time.Minute, `"value":"[2]"`)
 		v1.Await(time.Minute, `"json":[2]`)
 	})

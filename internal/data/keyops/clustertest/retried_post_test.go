@@ -9,24 +9,23 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 )
-
-func unnumberedAttempt(id int) []string { return numberedAttempt(id, 1)[:4] }
 
 // The key has forgotten the request id, and the node that gets the retry has never seen that id.
 func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-			nodes := startInOrder(env, 3, props)
-			c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
+			nodes := staged.StartInOrder(env, 3, props)
+			c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes}
 			nodes[0].Stop()
 			env.AwaitDown(nodes[1:], nodes[0])
 
-			key := postForKey(nodes[1], "/buckets/b/keys", "1", unnumberedAttempt(1)...)
+			key := postForKey(nodes[1], "/buckets/b/keys", "1", staged.UnnumberedAttempt(1)...)
 			for i := range 80 {
-				nodes[1].Want(204, "PUT", "/v1"+key, "3", unnumberedAttempt(1000+i)...)
+				nodes[1].Want(204, "PUT", "/v1"+key, "3", staged.UnnumberedAttempt(1000+i)...)
 			}
 
 			nodes[0] = env.Start(nodes[0].Config)
@@ -34,10 +33,10 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 			env.AwaitSettled(nodes...)
 			time.Sleep(15 * time.Second)
 
-			for _, headers := range [][]string{unnumberedAttempt(1), numberedAttempt(1, 2)} {
+			for _, headers := range [][]string{staged.UnnumberedAttempt(1), staged.NumberedAttempt(1, 2)} {
 				retry := nodes[0].Want(201, "POST", "/buckets/b/keys", "1", headers...)
 				nodetest.WantContains(t, retry, "was applied earlier")
-				c.wantValues(nodes[1], key+"?r=all", "3")
+				c.WantValues(nodes[1], key+"?r=all", "3")
 			}
 		})
 	}
@@ -47,10 +46,10 @@ func TestRetryOfPostNeedsOwners(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
 		for _, sinceCut := range longtest.SampleOf([]time.Duration{3 * time.Second}, time.Minute) {
-			for attempt, headers := range map[string][]string{"unnumbered": unnumberedAttempt(1), "second": numberedAttempt(1, 2)} {
+			for attempt, headers := range map[string][]string{"unnumbered": staged.UnnumberedAttempt(1), "second": staged.NumberedAttempt(1, 2)} {
 				t.Run(fmt.Sprint(props, sinceCut, attempt), func(t *testing.T) {
 					nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-						nodes := startInOrder(env, 5, props)
+						nodes := staged.StartInOrder(env, 5, props)
 						key := postForKey(nodes[0], "/v1/buckets/b/keys", "1", headers...)
 						nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
 
@@ -75,15 +74,15 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 		nodes := env.StartCluster(6, nodetest.TwoPartitions, func(c *node.Config) { c.Zone = zones[c.Name] })
 		env.AwaitInSync(nodes)
 
-		key := postForKey(nodes[0], route, "1", unnumberedAttempt(1)...)
+		key := postForKey(nodes[0], route, "1", staged.UnnumberedAttempt(1)...)
 		nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
-		c := &stagedCluster{Env: env, nodes: nodes}
-		c.overwrite(nodes[0], key, "", 1, 1)
+		c := &staged.Cluster{Env: env, Nodes: nodes}
+		c.Overwrite(nodes[0], key, "", 1, 1)
 
 		env.CutApart(nodes[2:3], slices.Concat(nodes[:2], nodes[3:]))
-		retry := nodes[0].Want(201, "POST", route, "1", unnumberedAttempt(1)...)
+		retry := nodes[0].Want(201, "POST", route, "1", staged.UnnumberedAttempt(1)...)
 
 		nodetest.WantContains(t, retry, "fewer owners than w have confirmed")
-		c.wantValues(nodes[0], key, "3")
+		c.WantValues(nodes[0], key, "3")
 	})
 }

@@ -5,27 +5,28 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // The first owner would apply its delayed copy of the write if the key forgot the id meanwhile.
 func TestReusedIDLeavesTheOutcomeOfAnOpenAttemptUnknown(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "one cut link", func(t *testing.T, c *stagedCluster) {
+	staged.Run(t, "one cut link", func(t *testing.T, c *staged.Cluster) {
 		const key = "/v1/types/consistent/buckets/b/keys/k"
-		headers := firstAttempt(1)
+		headers := staged.FirstAttempt(1)
 		wantOutcome := func(want string) {
 			t.Helper()
-			resp := c.forwarder.Want(422, "PUT", key, "2", headers...)
+			resp := c.Forwarder.Want(422, "PUT", key, "2", headers...)
 			if got := resp.Header.Get("X-Cartwheel-Outcome"); got != want {
 				t.Errorf("the outcome is %q, want %q", got, want)
 			}
 		}
 
-		c.forwarder.Want(204, "PUT", key, "1", headers...)
-		c.AwaitSettled(c.nodes...)
+		c.Forwarder.Want(204, "PUT", key, "1", headers...)
+		c.AwaitSettled(c.Nodes...)
 		wantOutcome("not-applied")
 
-		c.separate(c.owners[:1], c.forwarder)
+		c.Separate(c.Owners[:1], c.Forwarder)
 		wantOutcome("unknown")
 
 		c.Net.HealAll()

@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 )
 
@@ -24,9 +25,9 @@ type slowLinks struct {
 func runOnSlowLinks(t *testing.T, test func(t *testing.T, c *slowLinks)) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4, `{"max_value_bytes":8000000}`, func(cfg *node.Config) { cfg.Memory = 256 << 20 })
-		call{"PUT", consistentKey, "1"}.wantSuccess(nodes[0])
-		call{"PUT", "/types/consistent/buckets/b/props", `{"max_value_bytes":8000000}`}.wantSuccess(nodes[0])
+		nodes := staged.StartInOrder(env, 4, `{"max_value_bytes":8000000}`, func(cfg *node.Config) { cfg.Memory = 256 << 20 })
+		staged.NewCall("PUT", consistentKey, "1").WantSuccess(nodes[0])
+		staged.NewCall("PUT", "/types/consistent/buckets/b/props", `{"max_value_bytes":8000000}`).WantSuccess(nodes[0])
 		env.AwaitMetadata(nodes)
 		nodetest.PauseRepair(nodes, true)
 
@@ -64,8 +65,8 @@ func TestForwardedValueTravelsOnce(t *testing.T) {
 			path          string
 			clients, size int
 		}{
-			{plainKey + "-medium", 6, 512 << 10},
-			{plainKey + "-large", 2, 8_000_000},
+			{staged.PlainKey + "-medium", 6, 512 << 10},
+			{staged.PlainKey + "-large", 2, 8_000_000},
 			{consistentKey, 1, 2 << 20},
 		} {
 			value := strings.Repeat("v", load.size)
@@ -84,11 +85,11 @@ func TestForwardedValueTravelsOnce(t *testing.T) {
 
 func TestLeaseOfAnAbandonedUploadIsNotRenewed(t *testing.T) {
 	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
-		for _, path := range []string{plainKey, consistentKey} {
-			call{"PUT", path, "1"}.wantSuccess(c.owners[0])
+		for _, path := range []string{staged.PlainKey, consistentKey} {
+			staged.NewCall("PUT", path, "1").WantSuccess(c.owners[0])
 			before := c.bytesOfForwarder()
 
-			conn := call{"PUT", path, strings.Repeat("2", 2<<20)}.send(t, connect(c.forwarder))
+			conn := sendCall(staged.NewCall("PUT", path, strings.Repeat("2", 2<<20)), t, connect(c.forwarder))
 			time.Sleep(600 * time.Millisecond)
 			nodetest.Must(t, conn.Close())
 			time.Sleep(10 * time.Second)
@@ -107,8 +108,8 @@ func TestPutReplacesLargeSiblingsOverASlowLink(t *testing.T) {
 		c.owners[0].Put("k", strings.Repeat("a", 2<<20))
 		c.owners[0].Put("k", strings.Repeat("b", 2<<20))
 
-		call{"PUT", plainKey, "3"}.wantSuccess(c.forwarder)
-		c.wantValue(c.owners[0], plainKey, "3")
+		staged.NewCall("PUT", staged.PlainKey, "3").WantSuccess(c.forwarder)
+		c.wantValue(c.owners[0], staged.PlainKey, "3")
 	})
 }
 
@@ -116,9 +117,9 @@ func TestPutReplacesLargeSiblingsOverASlowLink(t *testing.T) {
 func TestLargeReadsWaitForTheOwners(t *testing.T) {
 	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
 		value := strings.Repeat("v", 1<<20)
-		c.owners[0].Want(204, "PUT", v1Key+"?w=all", value)
+		c.owners[0].Want(204, "PUT", staged.V1Key+"?w=all", value)
 
-		together(20, func(int) { c.wantValue(c.forwarder, plainKey+"?r=all", value) })
+		together(20, func(int) { c.wantValue(c.forwarder, staged.PlainKey+"?r=all", value) })
 	})
 }
 
@@ -127,24 +128,24 @@ func TestOverloadByLargeObjectsStoresNothing(t *testing.T) {
 	longtest.Heavy(t)
 	large := strings.Repeat("x", 100_000)
 
-	for name, c := range map[string]struct{ filler, refused call }{
-		"put":    {call{"PUT", plainKey, large}, call{"PUT", plainKey, "tea" + large}},
-		"update": {call{"POST", setKey, `{"add_all":["` + large[:50_000] + `","` + large[:50_001] + `"]}`}, call{"POST", setKey, `{"add":"tea"}`}},
+	for name, c := range map[string]struct{ filler, refused staged.Call }{
+		"put":    {staged.NewCall("PUT", staged.PlainKey, large), staged.NewCall("PUT", staged.PlainKey, "tea"+large)},
+		"update": {staged.NewCall("POST", staged.SetKey, `{"add_all":["`+large[:50_000]+`","`+large[:50_001]+`"]}`), staged.NewCall("POST", staged.SetKey, `{"add":"tea"}`)},
 	} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-			nodes := startInOrder(env, 3, `{}`, func(cfg *node.Config) { cfg.Breaker.MaxBytes = 500_000 })
-			c.filler.wantSuccess(nodes[0])
+			nodes := staged.StartInOrder(env, 3, `{}`, func(cfg *node.Config) { cfg.Breaker.MaxBytes = 500_000 })
+			c.filler.WantSuccess(nodes[0])
 			for _, peer := range nodes[1:] {
 				env.Net.SetLink(nodes[0].Host(), peer.Host(), memnet.Link{Delay: 100 * time.Millisecond})
 			}
 
 			for i := range 12 {
-				nodes[0].Want(204, c.filler.method, fmt.Sprint(c.filler.path, i, "?w=1"), c.filler.body, "Content-Type", "application/json")
+				nodes[0].Want(204, c.filler.Method, fmt.Sprint(c.filler.Path, i, "?w=1"), c.filler.Body, "Content-Type", "application/json")
 			}
-			nodes[0].Want(503, c.refused.method, c.refused.path, c.refused.body, "Content-Type", "application/json")
+			nodes[0].Want(503, c.refused.Method, c.refused.Path, c.refused.Body, "Content-Type", "application/json")
 
 			time.Sleep(10 * time.Second)
-			if resp, err := nodes[0].Request("GET", "/v1"+c.refused.path, ""); err != nil || resp.Status != 200 || strings.Contains(resp.Body, "tea") {
+			if resp, err := nodes[0].Request("GET", "/v1"+c.refused.Path, ""); err != nil || resp.Status != 200 || strings.Contains(resp.Body, "tea") {
 				t.Errorf("after the refused %s, the key has %d %.100q, %v", name, resp.Status, resp.Body, err)
 			}
 		})

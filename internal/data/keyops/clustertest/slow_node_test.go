@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 	"cartwheel/storage"
 )
@@ -198,8 +199,8 @@ func TestLateFirstAttemptInAnotherZone(t *testing.T) {
 		nodetest.PauseRepair(nodes, true)
 		id := []string{"X-Cartwheel-Request-Id", strings.Repeat("1", 32), "Content-Type", "text/plain", "X-Cartwheel-Attempt"}
 		env.CutApart(nodes[:3], nodes[3:])
-		nodes[3].Want(204, "PUT", v1Key, "first", nodetest.WithHeaders(id, "2")...)
-		nodes[1].Want(204, "PUT", v1Key, "later")
+		nodes[3].Want(204, "PUT", staged.V1Key, "first", nodetest.WithHeaders(id, "2")...)
+		nodes[1].Want(204, "PUT", staged.V1Key, "later")
 		time.Sleep(20 * time.Second) // The calls to the other zone time out.
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
@@ -207,7 +208,7 @@ func TestLateFirstAttemptInAnotherZone(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		env.Net.Resume(nodes[0].Host())
 		env.AwaitUp(nodes...)
-		nodes[0].Want(204, "PUT", v1Key, "first", nodetest.WithHeaders(id, "1")...)
+		nodes[0].Want(204, "PUT", staged.V1Key, "first", nodetest.WithHeaders(id, "1")...)
 		wantV1Values(t, nodes[0], "first", "later")
 	})
 }

@@ -1,3 +1,4 @@
+// Package clustertest tests the data types on complete nodes, in simulated time.
 package clustertest
 
 import (
@@ -10,6 +11,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 )
 
@@ -24,30 +26,30 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 		path, increment, value string
 		first, second          int // the nodes that get the two attempts
 	}{
-		"first at an owner":        {counterKey, "1", "%d", 0, 3},
-		"first at a fallback node": {counterKey, "1", "%d", 3, 0},
+		"first at an owner":        {staged.CounterKey, "1", "%d", 0, 3},
+		"first at a fallback node": {staged.CounterKey, "1", "%d", 3, 0},
 		"in a map":                 {mapKey, `{"update":{"n_counter":1}}`, `{"n_counter":%d}`, 4, 1},
 	} {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			call{"POST", test.path + "-first", test.increment}.wantSuccess(c.owners[0])
-			c.AwaitMetadata(c.nodes)
-			c.CutApart(c.nodes[:3], c.nodes[3:])
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			staged.NewCall("POST", test.path+"-first", test.increment).WantSuccess(c.Owners[0])
+			c.AwaitMetadata(c.Nodes)
+			c.CutApart(c.Nodes[:3], c.Nodes[3:])
 
 			increment := func(m *nodetest.Node, id int) {
-				m.Want(204, "POST", test.path, test.increment, firstAttempt(id)...)
+				m.Want(204, "POST", test.path, test.increment, staged.FirstAttempt(id)...)
 			}
-			first, second := c.nodes[test.first], c.nodes[test.second]
+			first, second := c.Nodes[test.first], c.Nodes[test.second]
 			sentAt := time.Now()
-			first.Want(204, "POST", test.path, test.increment, timedAttempt(sentAt, 1)...)
+			first.Want(204, "POST", test.path, test.increment, staged.TimedAttempt(sentAt, 1)...)
 			time.Sleep(5 * time.Second) // Without the owners, only a retry with w=1 is applied.
-			second.Want(204, "POST", test.path+alone, test.increment, timedAttempt(sentAt, 2)...)
+			second.Want(204, "POST", test.path+staged.Alone, test.increment, staged.TimedAttempt(sentAt, 2)...)
 
 			for i := range laterIncrements {
 				increment(first, i)
 				increment(second, laterIncrements+i)
 			}
 
-			c.wantAfterRepair(test.path, fmt.Sprintf(test.value, 1+2*laterIncrements))
+			c.WantAfterRepair(test.path, fmt.Sprintf(test.value, 1+2*laterIncrements))
 		})
 	}
 }
@@ -55,9 +57,9 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 // fillHint lets a fallback node apply the first attempt of an increment, and then others. It returns the time of that attempt.
 func fillHint(fallback *nodetest.Node, laterIncrements int) (sentAt time.Time) {
 	sentAt = time.Now()
-	fallback.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
+	fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 1)...)
 	for i := range laterIncrements {
-		fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+		fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.FirstAttempt(i)...)
 	}
 	return sentAt
 }
@@ -78,24 +80,24 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 		"they stay away":          {0, crdt.RecentRetryAge + 3*time.Minute, 2, 1, laterIncrements + 1},
 		"they stay away with w=1": {0, crdt.RecentRetryAge + 3*time.Minute, 1, 0, laterIncrements + 2},
 	} {
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			fallback, owner := c.other, c.owners[0]
+		staged.Run(t, name, func(t *testing.T, c *staged.Cluster) {
+			fallback, owner := c.Other, c.Owners[0]
 			owner.Want(204, "PUT", "/types/counters/buckets/b/props", fmt.Sprintf(`{"props":{"w":%d}}`, test.w), "Content-Type", "application/json")
-			c.AwaitMetadata(c.nodes)
+			c.AwaitMetadata(c.Nodes)
 
-			rest := []*nodetest.Node{c.owners[1], c.owners[2], c.forwarder}
+			rest := []*nodetest.Node{c.Owners[1], c.Owners[2], c.Forwarder}
 			c.CutApart([]*nodetest.Node{fallback, owner}, rest)
 			c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{owner})
 
 			sentAt := fillHint(fallback, laterIncrements)
-			rest[0].Want(204, "POST", counterKey, "1", timedAttempt(sentAt, 2)...)
+			rest[0].Want(204, "POST", staged.CounterKey, "1", staged.TimedAttempt(sentAt, 2)...)
 			time.Sleep(test.apart)
 
 			c.Net.Heal(fallback.Host(), owner.Host())
 			c.Net.Heal(owner.Host(), fallback.Host())
 			time.Sleep(test.wait)
 
-			c.wantValues(owner, counterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
+			c.WantValues(owner, staged.CounterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
 			if hints := fallback.Store.Stats().HintCount; hints != test.hints {
 				t.Errorf("the fallback node has %d hints, want %d", hints, test.hints)
 			}
@@ -103,7 +105,7 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 				t.Errorf("the log has a warning: %t", hasWarned)
 			}
 
-			c.wantAfterRepair(counterKey, fmt.Sprint(test.want))
+			c.WantAfterRepair(staged.CounterKey, fmt.Sprint(test.want))
 		})
 	}
 }
@@ -116,16 +118,16 @@ func TestBusyCounterFindsARetryWithoutAMajority(t *testing.T) {
 	for _, n := range []int{2, 3} {
 		t.Run(fmt.Sprint("N=", n), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-				nodes := startInOrder(env, n+1, `{}`, func(cfg *node.Config) { cfg.N = n })
-				c := &stagedCluster{Env: env, nodes: nodes}
+				nodes := staged.StartInOrder(env, n+1, `{}`, func(cfg *node.Config) { cfg.N = n })
+				c := &staged.Cluster{Env: env, Nodes: nodes}
 				owner, fallback := nodes[0], nodes[n]
 
-				call{"POST", counterKey + "-first", "1"}.wantSuccess(owner)
+				staged.NewCall("POST", staged.CounterKey+"-first", "1").WantSuccess(owner)
 				c.AwaitMetadata(nodes)
 				c.CutApart(nodes[:n], nodes[n:])
 
 				sentAt := fillHint(fallback, laterIncrements)
-				owner.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
+				owner.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 2)...)
 
 				for _, m := range nodes[1:n] {
 					m.Stop()
@@ -134,7 +136,7 @@ func TestBusyCounterFindsARetryWithoutAMajority(t *testing.T) {
 				c.Net.HealAll()
 				time.Sleep(time.Minute)
 
-				c.wantValues(owner, counterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
+				c.WantValues(owner, staged.CounterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
 			})
 		})
 	}
@@ -146,15 +148,15 @@ func TestBusyCounterWaitsForASlowOwner(t *testing.T) {
 	longtest.Heavy(t)
 	const laterIncrements = 300
 
-	runOnFiveNodes(t, "a counter", func(_ *testing.T, c *stagedCluster) {
-		fallback, slow := c.other, c.owners[2]
-		rest := []*nodetest.Node{c.owners[1], c.forwarder}
-		c.CutApart(c.nodes[:1], c.nodes[1:])
+	staged.Run(t, "a counter", func(_ *testing.T, c *staged.Cluster) {
+		fallback, slow := c.Other, c.Owners[2]
+		rest := []*nodetest.Node{c.Owners[1], c.Forwarder}
+		c.CutApart(c.Nodes[:1], c.Nodes[1:])
 		c.CutApart([]*nodetest.Node{fallback, slow}, rest)
 		c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{slow})
 
 		sentAt := fillHint(fallback, laterIncrements)
-		slow.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
+		slow.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 2)...)
 
 		c.Net.SetLink(slow.Host(), fallback.Host(), memnet.Link{Delay: 100 * time.Millisecond})
 		connect := func(m *nodetest.Node) {
@@ -162,13 +164,13 @@ func TestBusyCounterWaitsForASlowOwner(t *testing.T) {
 			c.Net.Heal(m.Host(), fallback.Host())
 		}
 		connect(slow)
-		connect(c.owners[1])
+		connect(c.Owners[1])
 		time.Sleep(time.Minute)
 
-		connect(c.owners[0])
+		connect(c.Owners[0])
 		c.Await("the delivery of the hint", func() bool { return fallback.Store.Stats().HintCount == 0 })
 
-		c.wantAfterRepair(counterKey, fmt.Sprint(laterIncrements+1))
+		c.WantAfterRepair(staged.CounterKey, fmt.Sprint(laterIncrements+1))
 	})
 }
 
@@ -178,23 +180,23 @@ func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
 	longtest.Heavy(t)
 	const laterIncrements = 300
 
-	runOnFiveNodes(t, "a counter", func(t *testing.T, c *stagedCluster) {
-		first, second := c.other, c.forwarder
-		c.CutApart(c.nodes[:3], c.nodes[3:])
+	staged.Run(t, "a counter", func(t *testing.T, c *staged.Cluster) {
+		first, second := c.Other, c.Forwarder
+		c.CutApart(c.Nodes[:3], c.Nodes[3:])
 
 		sentAt := time.Now()
 		time.Sleep(5 * time.Second) // Without the owners, only a retry with w=1 is applied.
-		second.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 2)...)
+		second.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 2)...)
 		time.Sleep(time.Second)
 		retryOwner := first.Store.Hints()[0].Owner
-		c.CutApart(c.nodes[3:4], c.nodes[4:])
+		c.CutApart(c.Nodes[3:4], c.Nodes[4:])
 
-		first.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
+		first.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 1)...)
 		for i := range laterIncrements {
-			first.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+			first.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.FirstAttempt(i)...)
 		}
 
-		for _, owner := range c.owners {
+		for _, owner := range c.Owners {
 			if view := owner.View(); view.UUID(view.Self) != retryOwner {
 				c.Net.Heal(first.Host(), owner.Host())
 				c.Net.Heal(owner.Host(), first.Host())
@@ -202,8 +204,8 @@ func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
 		}
 		c.Await("the delivery of one hint", func() bool { return first.Store.Stats().HintCount == 1 })
 		time.Sleep(time.Minute)
-		c.wantValues(c.owners[0], counterKey+"?r=all&pr=all", fmt.Sprint(laterIncrements+1))
+		c.WantValues(c.Owners[0], staged.CounterKey+"?r=all&pr=all", fmt.Sprint(laterIncrements+1))
 
-		c.wantAfterRepair(counterKey, fmt.Sprint(laterIncrements+1))
+		c.WantAfterRepair(staged.CounterKey, fmt.Sprint(laterIncrements+1))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // The comparison of a busy counter's hint with its owners could spread a value that revalidation is
@@ -14,8 +15,8 @@ func TestStaleStoreComparesNoHintWithItsOwners(t *testing.T) {
 	const increments = 301
 
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4, `{}`, nodetest.FastReaping)
-		c := &stagedCluster{Env: env, nodes: nodes, owners: nodes[:3]}
+		nodes := staged.StartInOrder(env, 4, `{}`, nodetest.FastReaping)
+		c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes[:3]}
 		fallback := nodes[3]
 
 		// A store cannot become stale before the cluster has reaped a tombstone.
@@ -23,11 +24,11 @@ func TestStaleStoreComparesNoHintWithItsOwners(t *testing.T) {
 		nodes[0].Delete("deleted")
 		env.AwaitReaped(nodes, "deleted")
 
-		call{"POST", counterKey + "-first", "1"}.wantSuccess(c.owners[0])
+		staged.NewCall("POST", staged.CounterKey+"-first", "1").WantSuccess(c.Owners[0])
 		c.AwaitMetadata(nodes)
-		c.CutApart(c.owners, nodes[3:])
+		c.CutApart(c.Owners, nodes[3:])
 		for i := range increments {
-			fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+			fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.FirstAttempt(i)...)
 		}
 		time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
 
@@ -47,6 +48,6 @@ func TestStaleStoreComparesNoHintWithItsOwners(t *testing.T) {
 		}
 
 		hold.Release()
-		c.wantAfterRepair(counterKey, fmt.Sprint(increments))
+		c.WantAfterRepair(staged.CounterKey, fmt.Sprint(increments))
 	})
 }

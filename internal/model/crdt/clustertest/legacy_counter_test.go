@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // legacyKey is the counter at plainKey.
@@ -22,34 +23,34 @@ func wantLegacyTotal(m *nodetest.Node, want string) {
 func TestDeleteOfALegacyCounterKeepsOnlyLaterIncrements(t *testing.T) {
 	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "at each node", func(_ *testing.T, c *stagedCluster) {
-		for _, m := range c.nodes {
+	staged.Run(t, "at each node", func(_ *testing.T, c *staged.Cluster) {
+		for _, m := range c.Nodes {
 			m.Want(204, "POST", legacyKey+"?w=all", "1000")
-			read := contextOf(m, legacyKey)
+			read := staged.ContextOf(m, legacyKey)
 			m.Want(204, "POST", legacyKey, "1")
 
-			call{"DELETE", plainKey + "?w=all", ""}.wantWarning(m, "", "X-Cartwheel-Context", read)
+			wantWarning(staged.NewCall("DELETE", staged.PlainKey+"?w=all", ""), m, "", "X-Cartwheel-Context", read)
 			wantLegacyTotal(m, "1")
 		}
 
-		old := contextOf(c.other, legacyKey)
+		old := staged.ContextOf(c.Other, legacyKey)
 		for range 257 {
-			c.owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
+			c.Owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
 		}
-		c.forwarder.Want(409, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", old)
+		c.Forwarder.Want(409, "DELETE", "/v1"+staged.PlainKey, "", "X-Cartwheel-Context", old)
 
-		call{"DELETE", plainKey + "?w=all", ""}.wantWarning(c.forwarder, "")
-		c.other.Want(404, "GET", legacyKey, "")
-		c.other.Want(404, "GET", plainKey, "")
+		wantWarning(staged.NewCall("DELETE", staged.PlainKey+"?w=all", ""), c.Forwarder, "")
+		c.Other.Want(404, "GET", legacyKey, "")
+		c.Other.Want(404, "GET", staged.PlainKey, "")
 	})
 
-	runOnFiveNodes(t, "a later plain value stays", func(_ *testing.T, c *stagedCluster) {
-		c.other.Want(204, "POST", legacyKey+"?w=all", "1000")
-		read := contextOf(c.other, legacyKey)
-		c.other.Want(204, "PUT", plainKey+"?w=all", "7", "Content-Type", "application/json")
+	staged.Run(t, "a later plain value stays", func(_ *testing.T, c *staged.Cluster) {
+		c.Other.Want(204, "POST", legacyKey+"?w=all", "1000")
+		read := staged.ContextOf(c.Other, legacyKey)
+		c.Other.Want(204, "PUT", staged.PlainKey+"?w=all", "7", "Content-Type", "application/json")
 
-		c.other.Want(204, "DELETE", plainKey, "", "X-Riak-Vclock", read)
-		c.wantValues(c.other, plainKey, "7")
+		c.Other.Want(204, "DELETE", staged.PlainKey, "", "X-Riak-Vclock", read)
+		c.WantValues(c.Other, staged.PlainKey, "7")
 	})
 }
 
@@ -57,32 +58,32 @@ func TestDeleteOfALegacyCounterKeepsOnlyLaterIncrements(t *testing.T) {
 func TestEveryKindOfDeleteRemovesALegacyTotal(t *testing.T) {
 	longtest.Heavy(t)
 	cases := map[string]func(m *nodetest.Node){
-		"without a context": func(m *nodetest.Node) { m.Want(204, "DELETE", plainKey, "") },
+		"without a context": func(m *nodetest.Node) { m.Want(204, "DELETE", staged.PlainKey, "") },
 		"with a retry": func(m *nodetest.Node) {
-			m.Want(204, "DELETE", plainKey, "", numberedAttempt(1, 1)...)
-			m.Want(204, "DELETE", plainKey, "", numberedAttempt(1, 2)...)
+			m.Want(204, "DELETE", staged.PlainKey, "", staged.NumberedAttempt(1, 1)...)
+			m.Want(204, "DELETE", staged.PlainKey, "", staged.NumberedAttempt(1, 2)...)
 		},
 		"in a batch": func(m *nodetest.Node) {
 			m.Want(200, "POST", "/buckets/b/batch", `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson")
 		},
 		"in a drop": func(m *nodetest.Node) { m.Want(200, "DELETE", "/buckets/b/keys?prefix=k&confirm=b", "") },
 		"beside a plain value": func(m *nodetest.Node) {
-			m.Want(204, "PUT", plainKey+"?pw=2", "7", "Content-Type", "application/json")
+			m.Want(204, "PUT", staged.PlainKey+"?pw=2", "7", "Content-Type", "application/json")
 			m.Want(409, "GET", legacyKey, "")
-			m.Want(204, "DELETE", plainKey, "")
+			m.Want(204, "DELETE", staged.PlainKey, "")
 		},
 	}
 	for name, remove := range longtest.SampleByName(t, cases, "with a retry") {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			c.other.Want(204, "POST", legacyKey+"?w=all", "1000")
-			c.CutApart(c.nodes[:1], c.nodes[1:])
-			c.owners[0].Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
-			remove(c.forwarder)
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			c.Other.Want(204, "POST", legacyKey+"?w=all", "1000")
+			c.CutApart(c.Nodes[:1], c.Nodes[1:])
+			c.Owners[0].Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
+			remove(c.Forwarder)
 
 			c.Net.HealAll()
-			c.AwaitUp(c.nodes...)
-			c.AwaitSettled(c.nodes...)
-			wantLegacyTotal(c.owners[2], "1")
+			c.AwaitUp(c.Nodes...)
+			c.AwaitSettled(c.Nodes...)
+			wantLegacyTotal(c.Owners[2], "1")
 		})
 	}
 }
@@ -91,14 +92,14 @@ func TestEveryKindOfDeleteRemovesALegacyTotal(t *testing.T) {
 func TestStaleOwnerReadsALegacyCounterBeforeItsDelete(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3, `{}`)
+		nodes := staged.StartInOrder(env, 3, `{}`)
 		first, stale := nodes[0], nodes[2]
 		first.Want(204, "POST", legacyKey+"?w=all", "1000")
 
 		nodetest.PauseRepair(nodes, true)
 		env.Net.Cut(first.Host(), stale.Host())
 		first.Want(204, "POST", legacyKey, "1000")
-		read := contextOf(first, legacyKey)
+		read := staged.ContextOf(first, legacyKey)
 
 		// The first owner gets more increments than its state remembers, before it hears of the delete.
 		env.Net.Cut(first.Host(), nodes[1].Host())
@@ -106,7 +107,7 @@ func TestStaleOwnerReadsALegacyCounterBeforeItsDelete(t *testing.T) {
 		for range later {
 			first.Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
 		}
-		stale.Want(204, "DELETE", plainKey, "", "X-Riak-Vclock", read)
+		stale.Want(204, "DELETE", staged.PlainKey, "", "X-Riak-Vclock", read)
 
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
@@ -118,21 +119,21 @@ func TestStaleOwnerReadsALegacyCounterBeforeItsDelete(t *testing.T) {
 // A fallback node has no copy from which it could subtract the total.
 func TestLegacyCounterIsNotDeletedWithoutACopy(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "no owner is reachable", func(_ *testing.T, c *stagedCluster) {
-		c.other.Want(204, "POST", legacyKey+"?w=all", "1000")
-		read := contextOf(c.other, legacyKey)
-		c.CutApart(c.owners, c.nodes[3:])
-		c.owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
+	staged.Run(t, "no owner is reachable", func(_ *testing.T, c *staged.Cluster) {
+		c.Other.Want(204, "POST", legacyKey+"?w=all", "1000")
+		read := staged.ContextOf(c.Other, legacyKey)
+		c.CutApart(c.Owners, c.Nodes[3:])
+		c.Owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
 
-		c.other.Want(503, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", read)
+		c.Other.Want(503, "DELETE", "/v1"+staged.PlainKey, "", "X-Cartwheel-Context", read)
 
 		c.Net.HealAll()
-		c.AwaitUp(c.nodes...)
-		c.AwaitSettled(c.nodes...)
-		wantLegacyTotal(c.other, "1001")
+		c.AwaitUp(c.Nodes...)
+		c.AwaitSettled(c.Nodes...)
+		wantLegacyTotal(c.Other, "1001")
 
-		c.other.Want(204, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", read)
-		wantLegacyTotal(c.other, "1")
+		c.Other.Want(204, "DELETE", "/v1"+staged.PlainKey, "", "X-Cartwheel-Context", read)
+		wantLegacyTotal(c.Other, "1")
 	})
 }
 
@@ -140,17 +141,17 @@ func TestLegacyCounterIsNotDeletedWithoutACopy(t *testing.T) {
 func TestOwnerWithoutACopyFetchesALegacyCounterBeforeItsDelete(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3, `{}`)
+		nodes := staged.StartInOrder(env, 3, `{}`)
 		first, stale := nodes[0], nodes[2]
 
 		nodetest.PauseRepair(nodes, true)
 		env.Net.Cut(first.Host(), stale.Host())
 		first.Want(204, "POST", legacyKey, "1000")
-		read := contextOf(first, legacyKey)
+		read := staged.ContextOf(first, legacyKey)
 
 		env.Net.Cut(first.Host(), nodes[1].Host())
 		first.Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
-		stale.Want(204, "DELETE", plainKey, "", "X-Riak-Vclock", read)
+		stale.Want(204, "DELETE", staged.PlainKey, "", "X-Riak-Vclock", read)
 
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
@@ -164,10 +165,10 @@ func TestDeletedLegacyCounterCanBePutBack(t *testing.T) {
 	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
 		m.Want(204, "POST", legacyKey, "1000")
-		saved := m.Want(200, "GET", plainKey, "")
-		m.Want(204, "DELETE", plainKey, "")
+		saved := m.Want(200, "GET", staged.PlainKey, "")
+		m.Want(204, "DELETE", staged.PlainKey, "")
 
-		m.Want(204, "PUT", plainKey, saved.Body,
+		m.Want(204, "PUT", staged.PlainKey, saved.Body,
 			"Content-Type", saved.Header.Get("Content-Type"), "X-Riak-Vclock", saved.Header.Get("X-Riak-Vclock"))
 		wantLegacyTotal(m, "1000")
 
@@ -194,7 +195,7 @@ func TestLegacyCounterCanBeDeletedFromFullDisks(t *testing.T) {
 		time.Sleep(10 * time.Second) // The circuit breakers close.
 		wantLegacyTotal(nodes[0], "2")
 
-		nodes[0].Want(204, "DELETE", plainKey, "")
+		nodes[0].Want(204, "DELETE", staged.PlainKey, "")
 		nodes[1].Want(404, "GET", legacyKey, "")
 	})
 }

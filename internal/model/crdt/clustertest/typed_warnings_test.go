@@ -9,12 +9,13 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // wantWarning sends a write that must succeed with a warning that contains want, or with no warning if want is empty.
-func (c call) wantWarning(m *nodetest.Node, want string, headers ...string) {
+func wantWarning(c staged.Call, m *nodetest.Node, want string, headers ...string) {
 	m.Env.T.Helper()
-	resp := m.Want(204, c.method, "/v1"+c.path, c.body, append(headers, "Content-Type", "application/json")...)
+	resp := m.Want(204, c.Method, "/v1"+c.Path, c.Body, append(headers, "Content-Type", "application/json")...)
 
 	got := resp.Header.Get("X-Cartwheel-Warning")
 	if !strings.Contains(got, want) || want == "" && got != "" {
@@ -22,21 +23,10 @@ func (c call) wantWarning(m *nodetest.Node, want string, headers ...string) {
 	}
 }
 
-// objectPath returns the path at which a data type or a legacy counter is deleted.
-func objectPath(path string) string {
-	return strings.NewReplacer("/datatypes/", "/keys/", "/b/counters/", "/b/keys/").Replace(path)
-}
-
-// contextOf returns the context of a data type or a legacy counter.
-func contextOf(m *nodetest.Node, path string) string {
-	m.Env.T.Helper()
-	return m.Want(200, "GET", objectPath(path), "").Header.Get("X-Riak-Vclock")
-}
-
 func TestRenewalOnOneSideOfAPartitionKeepsAllUpdates(t *testing.T) {
 	longtest.Heavy(t)
-	add := func(element, ttl string) call {
-		return call{"POST", setKey + "?ttl=" + ttl, fmt.Sprintf(`{"add":%q}`, element)}
+	add := func(element, ttl string) staged.Call {
+		return staged.NewCall("POST", staged.SetKey+"?ttl="+ttl, fmt.Sprintf(`{"add":%q}`, element))
 	}
 
 	// The numbers are indices into the preference list. The first and the last node form the small side.
@@ -46,23 +36,23 @@ func TestRenewalOnOneSideOfAPartitionKeepsAllUpdates(t *testing.T) {
 		"renewed on the small side": {0, 2},
 	}
 	for name, test := range longtest.SampleByName(t, cases, "forwarded") {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			renewer, restarter := c.nodes[test.renewer], c.nodes[test.restarter]
-			add("old", "40s&w=all").wantWarning(c.other, "")
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			renewer, restarter := c.Nodes[test.renewer], c.Nodes[test.restarter]
+			wantWarning(add("old", "40s&w=all"), c.Other, "")
 			expiry := time.Now().Add(40 * time.Second)
 
-			c.CutApart([]*nodetest.Node{c.nodes[0], c.nodes[4]}, c.nodes[1:4])
-			add("renewal", "30s").wantWarning(renewer, "")
-			call{"POST", setKey, `{"add":"early"}`}.wantWarning(restarter, "")
+			c.CutApart([]*nodetest.Node{c.Nodes[0], c.Nodes[4]}, c.Nodes[1:4])
+			wantWarning(add("renewal", "30s"), renewer, "")
+			wantWarning(staged.NewCall("POST", staged.SetKey, `{"add":"early"}`), restarter, "")
 			time.Sleep(10 * time.Second)
-			add("renewal", "1m").wantWarning(renewer, "")
+			wantWarning(add("renewal", "1m"), renewer, "")
 
 			time.Sleep(time.Until(expiry))
-			add("renewal", "1h").wantWarning(renewer, "")
-			add("late", "1h").wantWarning(restarter, "")
-			c.wantValues(restarter, setKey, `["late"]`)
+			wantWarning(add("renewal", "1h"), renewer, "")
+			wantWarning(add("late", "1h"), restarter, "")
+			c.WantValues(restarter, staged.SetKey, `["late"]`)
 
-			c.wantAfterRepair(setKey, `["early","late","old","renewal"]`)
+			c.WantAfterRepair(staged.SetKey, `["early","late","old","renewal"]`)
 		})
 	}
 }
@@ -73,8 +63,8 @@ func TestExpiryAddsNoActorsWhileAtMostOneMemberIsMissing(t *testing.T) {
 		var sizes []int
 		for _, m := range nodes {
 			for range 2 {
-				call{"POST", counterKey + "?ttl=2s", "1"}.wantWarning(m, "")
-				sizes = append(sizes, len(contextOf(m, counterKey)))
+				wantWarning(staged.NewCall("POST", staged.CounterKey+"?ttl=2s", "1"), m, "")
+				sizes = append(sizes, len(staged.ContextOf(m, staged.CounterKey)))
 				time.Sleep(2 * time.Second)
 			}
 		}
@@ -83,11 +73,11 @@ func TestExpiryAddsNoActorsWhileAtMostOneMemberIsMissing(t *testing.T) {
 		}
 	}
 
-	runOnFiveNodes(t, "one zone", func(_ *testing.T, c *stagedCluster) {
-		restartAt(c.nodes)
+	staged.Run(t, "one zone", func(_ *testing.T, c *staged.Cluster) {
+		restartAt(c.Nodes)
 
-		c.CutApart(c.nodes[4:], c.nodes[:4])
-		restartAt(c.nodes[:4])
+		c.CutApart(c.Nodes[4:], c.Nodes[:4])
+		restartAt(c.Nodes[:4])
 	})
 	t.Run("two zones", func(t *testing.T) {
 		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartDataCentres([]string{"a", "b"})[:1]) })
@@ -99,17 +89,17 @@ func TestExpiryAddsNoActorsWhileAtMostOneMemberIsMissing(t *testing.T) {
 
 func TestDeleteMakesRoomInAKeyThatHasExpiredTooOften(t *testing.T) {
 	longtest.Heavy(t)
-	for name, path := range map[string]string{"a data type": counterKey, "a legacy counter": legacyKey} {
-		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
-			m, increment := c.owners[0], "/v1"+path+"?ttl=1s"
-			c.CutApart(c.owners, c.nodes[3:])
+	for name, path := range map[string]string{"a data type": staged.CounterKey, "a legacy counter": legacyKey} {
+		staged.Run(t, name, func(_ *testing.T, c *staged.Cluster) {
+			m, increment := c.Owners[0], "/v1"+path+"?ttl=1s"
+			c.CutApart(c.Owners, c.Nodes[3:])
 			for range 64 {
 				m.Want(204, "POST", increment, "1")
 				time.Sleep(time.Second)
 			}
 			m.Want(413, "POST", increment, "1")
 
-			m.Want(404, "DELETE", "/v1"+objectPath(path), "")
+			m.Want(404, "DELETE", "/v1"+staged.ObjectPath(path), "")
 			m.Want(204, "POST", increment, "1")
 		})
 	}

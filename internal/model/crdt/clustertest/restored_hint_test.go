@@ -8,6 +8,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 // A fallback node is restored from a snapshot with the hint of a busy counter, which has since been
@@ -21,16 +22,16 @@ func TestRestoredHintOfABusyCounterStaysDeleted(t *testing.T) {
 
 		t.Run(link.Delay.String(), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-				nodes := startInOrder(env, 4, `{}`, nodetest.FastReaping)
-				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes[:3]}
-				snapshot := c.snapshotAndDeliverBusyHint()
+				nodes := staged.StartInOrder(env, 4, `{}`, nodetest.FastReaping)
+				c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes[:3]}
+				snapshot := snapshotAndDeliverBusyHint(c)
 
 				nodes[0].Want(204, "DELETE", "/v1/types/counters/buckets/b/keys/k", "")
 				env.Await("the tombstone to be reaped", func() bool { return len(nodetest.MergedObjects(nodes...)) == 1 })
 
 				nodes[3].Stop()
-				env.AwaitDown(c.owners, nodes[3])
-				for _, owner := range c.owners {
+				env.AwaitDown(c.Owners, nodes[3])
+				for _, owner := range c.Owners {
 					env.Net.SetLink(owner.Host(), nodes[3].Host(), link)
 					env.Net.SetLink(nodes[3].Host(), owner.Host(), link)
 				}
@@ -42,7 +43,7 @@ func TestRestoredHintOfABusyCounterStaysDeleted(t *testing.T) {
 				if nodes[3].Reaping().SetAside == 0 {
 					t.Error("the restored node has quarantined nothing")
 				}
-				c.wantValues(nodes[0], counterKey+"?r=all", "")
+				c.WantValues(nodes[0], staged.CounterKey+"?r=all", "")
 			})
 		})
 	}
@@ -50,16 +51,16 @@ func TestRestoredHintOfABusyCounterStaysDeleted(t *testing.T) {
 
 // snapshotAndDeliverBusyHint returns a copy of the fourth node's data directory, from the time when
 // that node had the hint of a busy counter. The cluster also gets one other key.
-func (c *stagedCluster) snapshotAndDeliverBusyHint() (snapshot string) {
+func snapshotAndDeliverBusyHint(c *staged.Cluster) (snapshot string) {
 	const increments = 301
 
-	call{"POST", counterKey + "-first", "1"}.wantSuccess(c.owners[0])
-	c.AwaitMetadata(c.nodes)
-	c.CutApart(c.owners, c.nodes[3:])
+	staged.NewCall("POST", staged.CounterKey+"-first", "1").WantSuccess(c.Owners[0])
+	c.AwaitMetadata(c.Nodes)
+	c.CutApart(c.Owners, c.Nodes[3:])
 
-	fallback := c.nodes[3]
+	fallback := c.Nodes[3]
 	for i := range increments {
-		fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
+		fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.FirstAttempt(i)...)
 	}
 
 	fallback.Stop()
@@ -68,7 +69,7 @@ func (c *stagedCluster) snapshotAndDeliverBusyHint() (snapshot string) {
 
 	time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
 	c.Net.HealAll()
-	c.Restart(c.nodes, 3)
-	c.wantAfterRepair(counterKey, fmt.Sprint(increments))
+	c.Restart(c.Nodes, 3)
+	c.WantAfterRepair(staged.CounterKey, fmt.Sprint(increments))
 	return snapshot
 }

@@ -9,6 +9,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 )
 
 const (
@@ -23,7 +24,7 @@ func runLine(m *nodetest.Node, bucketType, line string) nodetest.Response {
 }
 
 // clientOf returns a Go client that has only the node m, and fails the test after a warning.
-func (c *stagedCluster) clientOf(m *nodetest.Node) *client.Client {
+func clientOf(c *staged.Cluster, m *nodetest.Node) *client.Client {
 	db, err := client.New(client.Config{
 		Endpoints: []string{m.Self().HTTP}, HTTPClient: c.HTTP, OnWarning: func(text string) { c.T.Errorf("the client reports: %s", text) },
 	})
@@ -34,32 +35,32 @@ func (c *stagedCluster) clientOf(m *nodetest.Node) *client.Client {
 func TestDeleteThatWouldKeepATotalIsRefused(t *testing.T) {
 	longtest.Heavy(t)
 	cases := map[string]struct {
-		update call
+		update staged.Call
 		want   string
 	}{
-		"counters": {call{"POST", counterKey, "1"}, "301"},
-		"default":  {call{"POST", legacyKey, "1"}, "301"},
-		"maps":     {call{"POST", mapKey, `{"update":{"n_counter":1}}`}, `{"n_counter":301}`},
-		"hlls":     {call{"POST", sketchKey, `{"add":"a"}`}, "1"},
+		"counters": {staged.NewCall("POST", staged.CounterKey, "1"), "301"},
+		"default":  {staged.NewCall("POST", legacyKey, "1"), "301"},
+		"maps":     {staged.NewCall("POST", mapKey, `{"update":{"n_counter":1}}`), `{"n_counter":301}`},
+		"hlls":     {staged.NewCall("POST", sketchKey, `{"add":"a"}`), "1"},
 	}
 
 	for bucketType, test := range longtest.SampleByName(t, cases, "default", "maps") {
-		runOnFiveNodes(t, bucketType, func(t *testing.T, c *stagedCluster) {
-			path := test.update.path
-			test.update.wantSuccess(c.other)
-			c.AwaitMetadata(c.nodes)
-			old := contextOf(c.other, path)
-			sendBurst(c.owners[0], test.update.withQuery("w=all"))
+		staged.Run(t, bucketType, func(t *testing.T, c *staged.Cluster) {
+			path := test.update.Path
+			test.update.WantSuccess(c.Other)
+			c.AwaitMetadata(c.Nodes)
+			old := staged.ContextOf(c.Other, path)
+			staged.SendBurst(c.Owners[0], test.update.WithQuery("w=all"))
 
-			for _, m := range c.nodes {
-				nodetest.WantContains(t, m.Want(409, "DELETE", "/v1"+objectPath(path), "", "X-Cartwheel-Context", old), `"context_too_old"`)
+			for _, m := range c.Nodes {
+				nodetest.WantContains(t, m.Want(409, "DELETE", "/v1"+staged.ObjectPath(path), "", "X-Cartwheel-Context", old), `"context_too_old"`)
 				if bucketType == "maps" {
 					m.Want(409, "POST", "/v1"+path, fmt.Sprintf(`{"remove":"n_counter","context":%q}`, old), nodetest.AsJSON...)
 				}
 			}
-			nodetest.WantContains(t, runLine(c.forwarder, bucketType, fmt.Sprintf(`{"op":"delete","key":"k","context":%q}`, old)), `"context_too_old"`)
+			nodetest.WantContains(t, runLine(c.Forwarder, bucketType, fmt.Sprintf(`{"op":"delete","key":"k","context":%q}`, old)), `"context_too_old"`)
 
-			db := c.clientOf(c.forwarder)
+			db := clientOf(c, c.Forwarder)
 			defer db.Close()
 			key := client.Key{Type: bucketType, Bucket: "b", Key: "k"}
 			if _, err := db.Delete(t.Context(), key, client.DeleteOptions{Context: old}); !errors.Is(err, client.ErrContextTooOld) {
@@ -73,30 +74,30 @@ func TestDeleteThatWouldKeepATotalIsRefused(t *testing.T) {
 
 			_, err = db.Delete(t.Context(), key, client.DeleteOptions{})
 			nodetest.Must(t, err)
-			c.other.Want(404, "GET", "/v1"+path, "")
+			c.Other.Want(404, "GET", "/v1"+path, "")
 		})
 	}
 }
 
 func TestRemovalWithoutAContextNeedsAMajorityOfTheOwners(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "one owner is left", func(t *testing.T, c *stagedCluster) {
-		writes := map[string]call{
-			"default":  {"PUT", plainKey, "1"},
-			"counters": {"POST", counterKey, "1"},
-			"sets":     {"POST", setKey, `{"add":"a"}`},
+	staged.Run(t, "one owner is left", func(t *testing.T, c *staged.Cluster) {
+		writes := map[string]staged.Call{
+			"default":  staged.NewCall("PUT", staged.PlainKey, "1"),
+			"counters": staged.NewCall("POST", staged.CounterKey, "1"),
+			"sets":     staged.NewCall("POST", staged.SetKey, `{"add":"a"}`),
 		}
 		for _, write := range writes {
-			write.withQuery("w=all").wantSuccess(c.owners[0])
+			write.WithQuery("w=all").WantSuccess(c.Owners[0])
 		}
-		c.CutApart(c.owners[1:], []*nodetest.Node{c.owners[0], c.other, c.forwarder})
+		c.CutApart(c.Owners[1:], []*nodetest.Node{c.Owners[0], c.Other, c.Forwarder})
 		time.Sleep(time.Minute) // All nodes give up the owners.
 
-		db := c.clientOf(c.forwarder)
+		db := clientOf(c, c.Forwarder)
 		defer db.Close()
 		for bucketType, write := range writes {
-			path := "/v1" + objectPath(write.path)
-			for _, m := range []*nodetest.Node{c.owners[0], c.forwarder} {
+			path := "/v1" + staged.ObjectPath(write.Path)
+			for _, m := range []*nodetest.Node{c.Owners[0], c.Forwarder} {
 				nodetest.WantContains(t, m.Want(503, "DELETE", path, ""), "send the context of a read")
 				m.Want(503, "DELETE", path, "", "Idempotency-Key", "delete")
 				nodetest.WantContains(t, runLine(m, bucketType, `{"op":"delete","key":"k"}`), `"status":503`)
@@ -107,21 +108,21 @@ func TestRemovalWithoutAContextNeedsAMajorityOfTheOwners(t *testing.T) {
 				t.Errorf("%s: the Go client has returned %v", bucketType, err)
 			}
 		}
-		c.forwarder.Want(503, "POST", "/v1"+setKey, `{"remove":"a"}`, nodetest.AsJSON...)
-		nodetest.WantContains(t, runLine(c.forwarder, "sets", `{"op":"update","key":"k","update":{"remove":"a"}}`), `"status":503`)
-		c.wantValues(c.forwarder, setKey, `["a"]`)
+		c.Forwarder.Want(503, "POST", "/v1"+staged.SetKey, `{"remove":"a"}`, nodetest.AsJSON...)
+		nodetest.WantContains(t, runLine(c.Forwarder, "sets", `{"op":"update","key":"k","update":{"remove":"a"}}`), `"status":503`)
+		c.WantValues(c.Forwarder, staged.SetKey, `["a"]`)
 
 		for _, write := range writes {
-			call{"DELETE", objectPath(write.path), ""}.wantWarning(c.forwarder, "", "X-Cartwheel-Context", contextOf(c.forwarder, write.path))
+			wantWarning(staged.NewCall("DELETE", staged.ObjectPath(write.Path), ""), c.Forwarder, "", "X-Cartwheel-Context", staged.ContextOf(c.Forwarder, write.Path))
 		}
 	})
 }
 
 func TestClientDeletesALinearizableKeyWithoutAWarning(t *testing.T) {
-	runOnFiveNodes(t, "five nodes", func(t *testing.T, c *stagedCluster) {
-		call{"PUT", "/types/consistent/buckets/b/keys/k", "1"}.wantSuccess(c.other)
+	staged.Run(t, "five nodes", func(t *testing.T, c *staged.Cluster) {
+		staged.NewCall("PUT", "/types/consistent/buckets/b/keys/k", "1").WantSuccess(c.Other)
 
-		db := c.clientOf(c.other)
+		db := clientOf(c, c.Other)
 		defer db.Close()
 		_, err := db.Delete(t.Context(), client.Key{Type: "consistent", Bucket: "b", Key: "k"}, client.DeleteOptions{})
 		nodetest.Must(t, err)

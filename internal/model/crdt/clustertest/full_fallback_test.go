@@ -9,6 +9,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/internal/testkit/staged"
 	"cartwheel/node"
 )
 
@@ -32,7 +33,7 @@ func TestFullFallbackNodeCountsARetryOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				free := map[string]*atomic.Int64{}
-				nodes := startInOrder(env, 4, `{}`, func(cfg *node.Config) {
+				nodes := staged.StartInOrder(env, 4, `{}`, func(cfg *node.Config) {
 					space := new(atomic.Int64)
 					space.Store(2 * reserve)
 					free[cfg.Name] = space
@@ -41,25 +42,25 @@ func TestFullFallbackNodeCountsARetryOnce(t *testing.T) {
 					cfg.Storage.MinFreeBytes = reserve
 					cfg.Storage.MaxHintBytes = test.hintSpace
 				})
-				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes[:3]}
+				c := &staged.Cluster{Env: env, Nodes: nodes, Owners: nodes[:3]}
 				owner, fallback := nodes[0], nodes[3]
 
-				call{"POST", counterKey + "-first", "1"}.wantSuccess(owner)
+				staged.NewCall("POST", staged.CounterKey+"-first", "1").WantSuccess(owner)
 				c.AwaitMetadata(nodes)
-				c.CutApart(c.owners, nodes[3:])
+				c.CutApart(c.Owners, nodes[3:])
 
 				sentAt := time.Now()
-				fallback.Want(204, "POST", counterKey+alone, "1", timedAttempt(sentAt, 1)...)
-				owner.Want(204, "POST", counterKey, "1", timedAttempt(sentAt, 2)...)
+				fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.TimedAttempt(sentAt, 1)...)
+				owner.Want(204, "POST", staged.CounterKey, "1", staged.TimedAttempt(sentAt, 2)...)
 				for i := range laterIncrements {
-					fallback.Want(204, "POST", counterKey+alone, "1", firstAttempt(i)...)
-					owner.Want(204, "POST", counterKey, "1", firstAttempt(laterIncrements+i)...)
+					fallback.Want(204, "POST", staged.CounterKey+staged.Alone, "1", staged.FirstAttempt(i)...)
+					owner.Want(204, "POST", staged.CounterKey, "1", staged.FirstAttempt(laterIncrements+i)...)
 				}
 
 				free[fallback.Config.Name].Store(test.freeAtTheEnd)
 				time.Sleep(2 * time.Second) // A node checks its free space once a second.
 
-				c.wantAfterRepair(counterKey, fmt.Sprint(1+2*laterIncrements))
+				c.WantAfterRepair(staged.CounterKey, fmt.Sprint(1+2*laterIncrements))
 				if strings.Contains(c.Logs.String(), "may count twice") {
 					t.Error("the fallback node has given up the comparison")
 				}
