@@ -6,24 +6,36 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 )
 
-// RequirePython skips the test unless a version of Python is installed that the client supports.
-func RequirePython(t *testing.T) {
+// Each interpreter is asked only once, because the scenarios of the clients need it hundreds of times.
+var (
+	findPython = sync.OnceValues(func() ([]byte, error) {
+		return exec.Command("python3", "-c", "import sys; print(sys.executable); sys.exit(sys.version_info < (3, 10))").Output()
+	})
+	nodeVersion = sync.OnceValues(func() ([]byte, error) { return exec.Command("node", "--version").Output() })
+)
+
+// RequirePython skips the test unless a version of Python is installed that the client supports. It returns the path of
+// the interpreter itself, which starts faster than the wrapper of a version manager.
+func RequirePython(t *testing.T) string {
 	t.Helper()
 	RequireTools(t, "python3")
-	if err := exec.Command("python3", "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run(); err != nil {
+	path, err := findPython()
+	if err != nil {
 		t.Skipf("python3 is not a working Python 3.10 or later: %v", err)
 	}
+	return strings.TrimSpace(string(path))
 }
 
 // RequireNodeJS skips the test unless a version of Node.js is installed that the client supports.
 func RequireNodeJS(t *testing.T) {
 	t.Helper()
 	RequireTools(t, "node")
-	version, err := exec.CommandContext(t.Context(), "node", "--version").Output()
+	version, err := nodeVersion()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +51,9 @@ func RequireNodeJS(t *testing.T) {
 
 // ClientEnvironment lets Python import the client from the repository, without writing files there.
 func (l *Lab) ClientEnvironment() []string {
-	return append(l.Environment(), "PYTHONPATH="+filepath.Join(l.Root, "clients/python/src"), "PYTHONDONTWRITEBYTECODE=1")
+	source := filepath.Join(l.Root, "clients/python/src")
+	bytecode := filepath.Join(l.dir, "bytecode")
+	return append(l.Environment(), "PYTHONPATH="+source, "PYTHONPYCACHEPREFIX="+bytecode, "PYTHONDONTWRITEBYTECODE=")
 }
 
 // UserProxies returns the variables that give a command the user's proxy settings back, so that it can download packages.

@@ -138,7 +138,11 @@ func (l language) startDriver(t *testing.T, bucket string, endpoints []string) *
 		g := &goDriver{t: t, ctx: ctx, client: newGoClient(t, endpoints)}
 		return &driver{t: t, bucket: bucket, send: g.send}
 	}
-	cmd := exec.CommandContext(ctx, l.interpreter, slices.Concat([]string{filepath.Join(lab.Root, l.program)}, l.flags, endpoints)...)
+	interpreter := l.interpreter
+	if interpreter == "python3" {
+		interpreter = e2e.RequirePython(t)
+	}
+	cmd := exec.CommandContext(ctx, interpreter, slices.Concat([]string{filepath.Join(lab.Root, l.program)}, l.flags, endpoints)...)
 	cmd.Env = lab.ClientEnvironment()
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
