@@ -1,5 +1,5 @@
 // Package staged runs clusters in which every key has the same owners, so that a test can choose the nodes that a write reaches.
-// It also has the writes that the tests of keyops, claims and crdt share.
+// It also has the writes that the tests of keyops, claims and data types share.
 package staged
 
 import (
