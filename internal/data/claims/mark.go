@@ -48,7 +48,8 @@ func (m marks) encode() []byte {
 
 // history returns what the marks promise to an attempt in the given scope. There must be a mark.
 func (m marks) history(scope string) History {
-	anywhere := min(slices.Max(slices.Collect(maps.Values(m))), OnMinority)
+	greatest := slices.Max(slices.Collect(maps.Values(m)))
+	anywhere := min(greatest, OnMinority)
 	h := History{Since: longAgo, Mark: m[scope], Anywhere: anywhere}
 
 	// A node in any zone is a node of the cluster, but the reverse does not hold.

@@ -79,6 +79,8 @@ func (op *Op) dispatchWithClaim(ctx context.Context) error {
 	op.claim = nil
 
 	history, claimErr := claim.Wait()
+
+	// A precheck that has missed another zone may not have needed that zone, which only the mark can tell.
 	mayMarkSuffice := errors.Is(err, errRetryUnconfirmed) && history.WasApplied()
 
 	// An earlier attempt may itself be the reason why the key rules out the write.

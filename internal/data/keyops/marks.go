@@ -42,7 +42,7 @@ func (op *Op) hasFoundAttempt(got quorum.GetResult) bool {
 }
 
 // confirmMarkedWrite repeats such a precheck with all owners, and thereby repairs those that lack the write. A retry that accepts
-// one replica needs only the mark.
+// one replica needs only a mark of its own scope.
 func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
 	isInScope := op.history.Mark != 0
 	isOnOwner := op.history.Mark >= claims.OnMinority
@@ -61,7 +61,8 @@ func (op *Op) confirmMarkedWrite(ctx context.Context, read quorum.ReadPlan, got 
 	// A sloppy read with r=all has no wanted owners, and the counts of a local receipt cover only one zone.
 	hasAllOwners := !wide.Receipt.FellShort && wide.Receipt.Primaries >= wide.Receipt.N
 	wide.Receipt.FellShort = got.Receipt.FellShort
-	if op.hasFoundAttempt(wide) || hasAllOwners && op.history.Anywhere == claims.OnMinority {
+	isOnAnyOwner := op.history.Anywhere == claims.OnMinority
+	if op.hasFoundAttempt(wide) || hasAllOwners && isOnAnyOwner {
 		return wide, nil
 	}
 
