@@ -113,28 +113,6 @@ func TestMustReadAgain(t *testing.T) {
 	}
 }
 
-func TestNeedsConfirmation(t *testing.T) {
-	for _, test := range []struct {
-		options Options
-		perZone bool
-		want    bool
-	}{
-		{Options{W: LevelQuorum}, false, false},
-		{Options{W: LevelEachQuorum}, false, true},
-		{Options{DW: LevelEachQuorum}, false, true},
-		{Options{W: LevelEachQuorum, R: LevelEachQuorum}, false, false},
-		{Options{W: LevelAll}, false, false},
-		{Options{W: LevelAll}, true, true},
-		{Options{W: LevelQuorum}, true, false},
-	} {
-		w := PlannedWrite{Options: test.options, PerZone: test.perZone, Replicas: 6}
-		precheck := PlanRead(ForRetry, &w)
-		if got := w.NeedsConfirmation(&precheck); got != test.want {
-			t.Errorf("%+v: got %t", test, got)
-		}
-	}
-}
-
 // parseRoutedWrite returns a first attempt with W=2 that a healthy owner has received, changed by the words.
 func parseRoutedWrite(t *testing.T, words string) (w routedWrite) {
 	var isRetry, isUnnumbered, needsOneReplica, isNoOwner, isAlone bool
@@ -266,22 +244,6 @@ func TestReceiptOfOneReplica(t *testing.T) {
 	} {
 		if got := read.OfOneReplica(isOwner); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
-		}
-	}
-}
-
-func TestFallbackNodesDoNotConfirmPW(t *testing.T) {
-	for o, want := range map[Options]Level{
-		{W: 2}:                  0,
-		{W: 2, PW: 1}:           0,
-		{W: 2, PW: 2}:           2,
-		{W: 2, PW: LevelQuorum}: 4,
-		{W: 3, PW: LevelQuorum}: 4,
-		{W: 5, PW: 2}:           5,
-	} {
-		w := PlannedWrite{Options: o}
-		if got := w.OwnersToConfirm(Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 7}); got != want {
-			t.Errorf("%+v: got %v, want %v", o, got, want)
 		}
 	}
 }

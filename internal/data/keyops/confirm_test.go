@@ -2,45 +2,55 @@ package keyops
 
 import (
 	"errors"
-	"slices"
 	"testing"
 
 	"cartwheel/quorum"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
-func TestConfirmationOnOwners(t *testing.T) {
-	sloppy, short := receiptOf(1, 1), quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, FellShort: true}
+func TestConfirmationOfASupersededRetry(t *testing.T) {
+	writtenTimes := func(count uint64, receipt quorum.Receipt) quorum.GetResult {
+		return quorum.GetResult{Object: vclock.Object{Clock: vclock.Clock{{Counter: count}}}, Receipt: receipt}
+	}
+	found, all := writtenTimes(2, receiptOf(2, 0)), receiptOf(3, 0)
+	zoned, missed := quorum.Options{W: quorum.LevelEachQuorum, PW: 3}, &quorum.UnsatisfiedError{}
 
 	for name, test := range map[string]struct {
-		options quorum.Options
-		wide    quorum.Receipt
-		wideErr error
+		options  quorum.Options
+		reply    quorum.GetResult
+		replyErr error
 
-		want   quorum.Receipt
-		err    error
-		warned bool
+		reads int
+		err   error
 	}{
-		"the first read suffices":   {options: quorum.Options{W: 2, PW: 1}, want: sloppy},
-		"the owners of pw reply":    {options: quorum.Options{W: 2, PW: 2}, wide: receiptOf(2, 0), want: receiptOf(2, 0)},
-		"a fallback node stands in": {options: quorum.Options{W: 2, PW: 2}, wide: sloppy, want: sloppy, err: errRetryUnconfirmed},
-		"the read for pw fails":     {options: quorum.Options{W: 2, PW: 2}, wide: short, wideErr: quorum.ErrTimeout, want: sloppy, err: errRetryUnconfirmed},
-		"only w is missed":          {options: quorum.Options{W: 3, PW: 2}, wide: short, want: sloppy, warned: true},
-		"the read for w fails":      {options: quorum.Options{W: 3}, wideErr: quorum.ErrTimeout, want: sloppy, warned: true},
+		"the precheck suffices":    {options: quorum.Options{W: 2}},
+		"all owners reply":         {options: quorum.Options{W: 3}, reply: writtenTimes(2, all), reads: 1},
+		"the key has changed":      {options: quorum.Options{W: 3}, reply: writtenTimes(3, all), reads: 1},
+		"other owners reply":       {options: quorum.Options{W: 3}, reply: writtenTimes(1, all), reads: 1, err: errRetryUnconfirmed},
+		"an owner is missing":      {options: quorum.Options{W: 3}, replyErr: missed, reads: 1, err: errRetryUnconfirmed},
+		"the read times out":       {options: quorum.Options{W: 3}, replyErr: quorum.ErrTimeout, reads: 1, err: quorum.ErrTimeout},
+		"zones, and then pw":       {options: zoned, reply: writtenTimes(2, all), reads: 2},
+		"a missing zone ends both": {options: zoned, replyErr: missed, reads: 1, err: errRetryUnconfirmed},
 	} {
+		reads := 0
 		f := newFixture(t, ring.DefaultType)
-		f.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
-			if int(r.PR) > test.wide.Primaries {
-				return quorum.GetResult{}, &quorum.UnsatisfiedError{}
-			}
-			return quorum.GetResult{Receipt: test.wide}, test.wideErr
+		f.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) {
+			reads++
+			return test.reply, test.replyErr
 		}
 		op := f.op(Put, "1")
 		op.Options = test.options
 
-		got, err := op.confirmOnOwners(t.Context(), op.planRead(quorum.ForRetry), sloppy)
-		if warned := slices.Contains(op.Result.Warnings, shortRetryWarning); got != test.want || !errors.Is(err, test.err) || warned != test.warned {
-			t.Errorf("%s: got %+v, the error %v and the warnings %q", name, got, err, op.Result.Warnings)
+		want := found.Receipt
+		if test.reads > 0 {
+			want = test.reply.Receipt
+		}
+
+		precheck := op.planRead(quorum.ForRetry)
+		got, err := op.confirmSuperseded(t.Context(), &precheck, found)
+		if got != want || !errors.Is(err, test.err) || reads != test.reads {
+			t.Errorf("%s: got %+v and the error %v after %d reads", name, got, err, reads)
 		}
 	}
 }

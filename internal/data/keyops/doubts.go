@@ -5,3 +5,6 @@ package keyops
 var DoubtfulWriteWarnings = []string{
 	partialReadWarning, nothingReplacedWarning, mayOverwriteWarning, shortReadWarning, shortRetryWarning,
 }
+
+// shortRetryWarning comes only from the PreviousRelease, where this release returns errRetryUnconfirmed.
+const shortRetryWarning = "This write has already been applied, but fewer owners than w have confirmed it, so a read may miss it."

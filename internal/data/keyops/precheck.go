@@ -73,10 +73,7 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	case op.hasAppliedRequest(got.Object):
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
-		got, err = op.confirmInZones(ctx, &read, got)
-		if err == nil {
-			got.Receipt, err = op.confirmOnOwners(ctx, read, got.Receipt)
-		}
+		got.Receipt, err = op.confirmSuperseded(ctx, &read, got)
 		return writeSuperseded, got, err
 	case !read.IsOptional:
 		if err = op.checkTimeFor(got.Object); err != nil {
@@ -105,60 +102,6 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 func (op *Op) hasAppliedRequest(o vclock.Object) bool {
 	isUpdate := op.Action == Update || op.Bucket.DataType != crdt.None
 	return o.HasRequest(op.RequestID) || isUpdate && crdt.HasRequest(o, op.RequestID)
-}
-
-// confirmInZones completes the precheck of a superseded retry, given its read and the result got. It reads again with
-// each_quorum if the write needs a majority in each zone.
-func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
-	if w := op.plannedWrite(); !w.NeedsConfirmation(first) {
-		return got, nil
-	}
-
-	read := op.planRead(quorum.ForConfirmation)
-	read.Sloppy = first.Sloppy
-	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
-	if err != nil && op.describeWrite().MayRepeatPost() {
-		op.warn(shortRetryWarning)
-		return got, nil
-	}
-
-	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
-	return got, err
-}
-
-const shortRetryWarning = "This write has already been applied, but fewer owners than w have confirmed it, so a read may miss it."
-
-// confirmOnOwners repeats the precheck of a superseded retry with more owners, if the write waits for
-// more replicas than the precheck has repaired. It returns the receipt for the write, and fails if PW is not met.
-func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt quorum.Receipt) (quorum.Receipt, error) {
-	w := op.plannedWrite()
-	repaired := receipt
-
-	// A read of every zone proves only a majority in the one zone that the write counts.
-	if w.PerZone && w.CountsOneZone(true) && read.R == quorum.LevelEachQuorum {
-		read.R = quorum.LevelQuorum
-		repaired = quorum.Receipt{Replicas: w.Replicas/2 + 1, Primaries: w.Replicas/2 + 1, N: w.Replicas}
-	}
-
-	read.WantedR = w.OwnersToConfirm(repaired)
-	if read.WantedR == 0 {
-		return receipt, nil
-	}
-
-	needsOwners := w.MissesPW(repaired)
-	if needsOwners {
-		read.PR = w.PW
-	}
-
-	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
-	switch {
-	case err != nil && needsOwners:
-		return receipt, errRetryUnconfirmed
-	case err != nil || confirmed.Receipt.FellShort:
-		op.warn(shortRetryWarning)
-		return receipt, nil
-	}
-	return confirmed.Receipt, nil
 }
 
 // checkCurrent returns an error if the key's current values rule out a new write. Conditions that hold update op.Context.

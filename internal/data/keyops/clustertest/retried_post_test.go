@@ -65,10 +65,10 @@ func TestRetryOfPostNeedsOwners(t *testing.T) {
 	}
 }
 
-// One zone has only fallback nodes, which can acknowledge a write but cannot confirm a read.
-func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
+// One zone has only a fallback node, which does not have the key and is never repaired.
+func TestSupersededPostNeedsAnOwnerInEachZone(t *testing.T) {
 	longtest.Heavy(t)
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 		const route = "/buckets/b/keys?w=each_quorum"
 		zones := map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": "b", "n5": "c", "n6": "c"}
 		nodes := env.StartCluster(6, nodetest.TwoPartitions, func(c *node.Config) { c.Zone = zones[c.Name] })
@@ -80,9 +80,11 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 		c.Overwrite(nodes[0], key, "", 1, 1)
 
 		env.CutApart(nodes[2:3], slices.Concat(nodes[:2], nodes[3:]))
-		retry := nodes[0].Want(201, "POST", route, "1", staged.UnnumberedAttempt(1)...)
+		nodes[0].Want(503, "POST", route, "1", staged.UnnumberedAttempt(1)...)
 
-		nodetest.WantContains(t, retry, "fewer owners than w have confirmed")
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		nodes[0].Want(201, "POST", route, "1", staged.UnnumberedAttempt(1)...)
 		c.WantValues(nodes[0], key, "3")
 	})
 }

@@ -1,0 +1,69 @@
+package quorum
+
+import "slices"
+
+// This file has the reads that follow the precheck of a retry whose write was applied and has been
+// replaced. Such a retry is acknowledged without storing anything, so read repair must reach the
+// quorums that the write asks for. Otherwise a read could be stale, although R+W>N:
+//
+//  1. A bucket has r=1 and w=3, and n3 is cut off with the value "water".
+//  2. The writes "milk" and "eggs" fail, but n1 and n2 have stored them.
+//  3. The retry of "milk" finds that it has been replaced. If it succeeded, n3 would still return "water".
+
+// NeedsConfirmation reports whether such a retry reads every zone. A majority of the whole cluster
+// may include only one owner of a zone.
+func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan) bool {
+	if precheck.R.IsZoned() {
+		return false // The precheck has counted zones itself.
+	}
+	if w.PerZone {
+		return !w.CountsOneZone(true)
+	}
+	return w.W.IsZoned() || w.DW.IsZoned()
+}
+
+// NeedsMoreReplies reports whether such a retry reads with the quorums of its write, given the
+// receipt of its last read. That read has repaired a majority of the replicas that the write counts.
+func (w *PlannedWrite) NeedsMoreReplies(read Receipt) bool {
+	if w.AcceptsOneReplica(read.Primaries > 0) {
+		return false
+	}
+
+	// The receipt does not say how many of its replicas and owners are in the zone of a local write.
+	mayCountOtherZones := w.CountsOneZone(w.PerZone) && !read.Local
+	if mayCountOtherZones {
+		read.Replicas = 1
+	}
+
+	needed := greatestCount(w.W, w.DW, w.NodeConfirms)
+	return w.PW != 0 || needed == LevelAll || int(needed) > read.Replicas
+}
+
+// repairWriteQuorums makes a read count the same replicas as its write, and need as many of them.
+// It needs at least a majority, which overlaps with the replicas that the last read has repaired.
+func (p *ReadPlan) repairWriteQuorums(w *PlannedWrite) {
+	p.RepairBefore = true
+	p.NotFoundOK = true
+	p.WantedR = 0
+	p.PR = w.PW
+
+	// A level with zones leaves no room for a number in R, and NodeConfirms counts the same votes.
+	p.NodeConfirms = greatestCount(w.W, w.DW, w.NodeConfirms)
+
+	switch w.writeScope() {
+	case everyZone:
+		p.R = LevelEachQuorum
+	case ownZone:
+		p.R = LevelLocalQuorum
+	default:
+		p.R = LevelQuorum.AtLeast(greatestCount(w.W, w.DW), w.Replicas)
+	}
+}
+
+// greatestCount returns LevelAll if it is among the levels, and otherwise the greatest number, or 0.
+func greatestCount(levels ...Level) Level {
+	if slices.Contains(levels, LevelAll) {
+		return LevelAll
+	}
+	return max(0, slices.Max(levels))
+}
