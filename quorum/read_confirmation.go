@@ -2,7 +2,7 @@ package quorum
 
 import "slices"
 
-// This file has the reads that follow the precheck of a retry whose write was applied and has been
+// This file has the read that follows the precheck of a retry whose write was applied and has been
 // replaced. Such a retry is acknowledged without storing anything, so read repair must reach the
 // quorums that the write asks for. Otherwise a read could be stale, although R+W>N:
 //
@@ -10,9 +10,31 @@ import "slices"
 //  2. The writes "milk" and "eggs" fail, but n1 and n2 have stored them.
 //  3. The retry of "milk" finds that it has been replaced. If it succeeded, n3 would still return "water".
 
-// NeedsConfirmation reports whether such a retry reads every zone. A majority of the whole cluster
-// may include only one owner of a zone.
-func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan) bool {
+// NeedsConfirmation reports whether such a retry reads with the quorums of its write, given the plan
+// and the receipt of its precheck.
+func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan, read Receipt) bool {
+	if w.AcceptsOneReplica(read.Primaries > 0) {
+		return false
+	}
+
+	// A read repairs only owners.
+	if read.Fallbacks > 0 || w.PW != 0 || w.mayLackZoneMajority(precheck) {
+		return true
+	}
+
+	// The receipt does not say how many of its replicas are in the zone of a local write.
+	mayCountOtherZones := w.CountsOneZone(w.PerZone) && !read.Local
+	if mayCountOtherZones {
+		read.Replicas = 1
+	}
+
+	needed := greatestCount(w.W, w.DW, w.NodeConfirms)
+	return needed == LevelAll || int(needed) > read.Replicas
+}
+
+// mayLackZoneMajority reports whether the write needs the majority of a zone that its precheck has
+// not counted. A majority of the whole cluster may include only one owner of a zone.
+func (w *PlannedWrite) mayLackZoneMajority(precheck *ReadPlan) bool {
 	if precheck.R.IsZoned() {
 		return false // The precheck has counted zones itself.
 	}
@@ -22,27 +44,11 @@ func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan) bool {
 	return w.W.IsZoned() || w.DW.IsZoned()
 }
 
-// NeedsMoreReplies reports whether such a retry reads with the quorums of its write, given the
-// receipt of its last read. That read has repaired a majority of the replicas that the write counts.
-func (w *PlannedWrite) NeedsMoreReplies(read Receipt) bool {
-	if w.AcceptsOneReplica(read.Primaries > 0) {
-		return false
-	}
-
-	// The receipt does not say how many of its replicas and owners are in the zone of a local write.
-	mayCountOtherZones := w.CountsOneZone(w.PerZone) && !read.Local
-	if mayCountOtherZones {
-		read.Replicas = 1
-	}
-
-	needed := greatestCount(w.W, w.DW, w.NodeConfirms)
-	return w.PW != 0 || needed == LevelAll || int(needed) > read.Replicas
-}
-
-// repairWriteQuorums makes a read count the same replicas as its write, and need as many of them.
-// It needs at least a majority, which overlaps with the replicas that the last read has repaired.
+// repairWriteQuorums makes a read count the same owners as its write, and need as many of them.
+// It needs at least a majority, as the precheck does.
 func (p *ReadPlan) repairWriteQuorums(w *PlannedWrite) {
 	p.RepairBefore = true
+	p.Sloppy = false
 	p.NotFoundOK = true
 	p.WantedR = 0
 	p.PR = w.PW
@@ -57,6 +63,14 @@ func (p *ReadPlan) repairWriteQuorums(w *PlannedWrite) {
 		p.R = LevelLocalQuorum
 	default:
 		p.R = LevelQuorum.AtLeast(greatestCount(w.W, w.DW), w.Replicas)
+	}
+}
+
+// Include makes the read merge the result of an earlier read, which may have had other owners. A stub
+// has no values, and is left out.
+func (p *ReadPlan) Include(earlier *GetResult) {
+	if !earlier.Object.IsStub() {
+		p.earlier = earlier
 	}
 }
 

@@ -1,30 +1,12 @@
 package quorum
 
-import "testing"
+import (
+	"testing"
+
+	"cartwheel/vclock"
+)
 
 func TestNeedsConfirmation(t *testing.T) {
-	for _, test := range []struct {
-		options Options
-		perZone bool
-		want    bool
-	}{
-		{Options{W: LevelQuorum}, false, false},
-		{Options{W: LevelEachQuorum}, false, true},
-		{Options{DW: LevelEachQuorum}, false, true},
-		{Options{W: LevelEachQuorum, R: LevelEachQuorum}, false, false},
-		{Options{W: LevelAll}, false, false},
-		{Options{W: LevelAll}, true, true},
-		{Options{W: LevelQuorum}, true, false},
-	} {
-		w := PlannedWrite{Options: test.options, PerZone: test.perZone, Replicas: 6}
-		precheck := PlanRead(ForRetry, &w)
-		if got := w.NeedsConfirmation(&precheck); got != test.want {
-			t.Errorf("%+v: got %t", test, got)
-		}
-	}
-}
-
-func TestNeedsMoreReplies(t *testing.T) {
 	majority := Receipt{Replicas: 2, Primaries: 2, N: 3}
 	local := Receipt{Replicas: 2, Primaries: 2, N: 3, Local: true}
 	twoZones := Receipt{Replicas: 4, Primaries: 4, N: 6}
@@ -39,6 +21,7 @@ func TestNeedsMoreReplies(t *testing.T) {
 	}{
 		{Options{W: LevelQuorum}, false, majority, false},
 		{Options{W: 2, DW: 2, NodeConfirms: 2}, false, majority, false},
+		{Options{W: 2, Sloppy: true}, false, Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 3}, true},
 		{Options{W: 3}, false, majority, true},
 		{Options{W: 1, DW: 3}, false, majority, true},
 		{Options{W: 1, NodeConfirms: 3}, false, majority, true},
@@ -50,10 +33,16 @@ func TestNeedsMoreReplies(t *testing.T) {
 		{Options{W: 2}, true, twoZones, true},
 		{Options{W: LevelQuorum, DW: 1}, true, twoZones, false},
 		{Options{W: LevelLocalQuorum, DW: 3}, false, twoZones, true},
-		{Options{W: LevelEachQuorum, DW: 3}, false, twoZones, false},
+		{Options{W: LevelLocalQuorum}, false, majority, false},
+		{Options{W: LevelLocalQuorum, R: LevelQuorum}, false, twoZones, true},
+		{Options{W: LevelEachQuorum}, false, twoZones, true},
+		{Options{W: LevelEachQuorum}, true, local, true},
+		{Options{DW: LevelEachQuorum}, false, twoZones, true},
+		{Options{W: LevelEachQuorum, DW: 3, R: LevelEachQuorum}, false, twoZones, false},
 	} {
-		w := PlannedWrite{Options: test.options, PerZone: test.perZone}
-		if got := w.NeedsMoreReplies(test.read); got != test.want {
+		w := PlannedWrite{Options: test.options, PerZone: test.perZone, Replicas: test.read.N}
+		precheck := PlanRead(ForRetry, &w)
+		if got := w.NeedsConfirmation(&precheck, test.read); got != test.want {
 			t.Errorf("%+v: got %t", test, got)
 		}
 	}
@@ -62,7 +51,7 @@ func TestNeedsMoreReplies(t *testing.T) {
 func TestConfirmationHasTheQuorumsOfItsWrite(t *testing.T) {
 	for write, want := range map[Options]Options{
 		{W: 1, PW: 2}:                  {R: LevelQuorum, PR: 2, NodeConfirms: 1},
-		{W: 4, Sloppy: true}:           {R: 4, NodeConfirms: 4, Sloppy: true},
+		{W: 4, Sloppy: true}:           {R: 4, NodeConfirms: 4},
 		{W: 2, DW: LevelAll}:           {R: LevelAll, NodeConfirms: LevelAll},
 		{W: 2, NodeConfirms: LevelAll}: {R: LevelQuorum, NodeConfirms: LevelAll},
 		{W: LevelLocalQuorum, DW: 3}:   {R: LevelLocalQuorum, NodeConfirms: 3},
@@ -70,11 +59,28 @@ func TestConfirmationHasTheQuorumsOfItsWrite(t *testing.T) {
 
 		{W: LevelQuorum, PW: 1, R: LevelAll, PR: 5, WantedR: LevelAll}: {R: LevelQuorum, PR: 1},
 	} {
-		read := PlanRead(ForWriteQuorums, &PlannedWrite{Options: write, Replicas: 5})
+		read := PlanRead(ForConfirmation, &PlannedWrite{Options: write, Replicas: 5})
 		got := Options{R: read.R, PR: read.PR, NodeConfirms: read.NodeConfirms, WantedR: read.WantedR, Sloppy: read.Sloppy}
 
 		if got != want || !read.RepairBefore || !read.NotFoundOK || read.IsOptional {
 			t.Errorf("the write %+v reads with %+v, want %+v", write, read, want)
+		}
+	}
+}
+
+func TestConfirmationIncludesNoStub(t *testing.T) {
+	object := newObject(1, "milk")
+	stub, err := vclock.DecodeStub(object.AppendStub(nil, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, earlier := range []GetResult{{Object: object}, {Object: stub}} {
+		var read ReadPlan
+		read.Include(&earlier)
+
+		if isIncluded := read.earlier != nil; isIncluded == earlier.Object.IsStub() {
+			t.Errorf("the read includes %+v: %t", earlier.Object, isIncluded)
 		}
 	}
 }

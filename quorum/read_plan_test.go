@@ -73,7 +73,7 @@ func TestPlanRead(t *testing.T) {
 		{"a retry without zones", ForReplacement | ForRetry, retry, "r=quorum, 1s, owners only, repairs first, partial, may miss replicas"},
 		{"an update with monotonic reads", forUpdate, monotonic, "r=1, 1s, may miss replicas, may fail"},
 		{"a condition with monotonic reads", ForCondition, monotonic, "r=1, 1m0s, repairs first"},
-		{"a superseded retry in zones", ForConfirmation, everyZone, "r=each_quorum, 1m0s, repairs first"},
+		{"a superseded retry in zones", ForConfirmation, everyZone, "r=each_quorum, 1m0s, owners only, repairs first"},
 		{"a removal in a session", ForSession, nil, "r=1, 1m0s"},
 
 		{"a retry", forReachability, nil, "r=2, 1s, votes only, may miss replicas"},

@@ -50,27 +50,45 @@ func TestReplacedRetryCountsOnlyItsOwnZoneWithATotalN(t *testing.T) {
 	}
 }
 
-// The law: a replaced retry needs the same replies as a new write, so a fallback node counts for both or for neither.
-func TestReplacedRetryAcceptsTheFallbackNodesOfItsWrite(t *testing.T) {
-	for query, status := range map[string]int{
-		"w=3":                     204,
-		"w=all":                   204,
-		"w=3&pw=2":                204,
-		"w=3&pw=3":                503,
-		"w=3&sloppy_quorum=false": 503,
-	} {
+// A read never repairs a fallback node, so its reply would stand for a copy that does not exist.
+func TestReplacedRetryCountsNoFallbackNode(t *testing.T) {
+	for query, ownersUp := range map[string]int{"": 1, "w=2": 1, "w=3": 2, "w=all": 2, "dw=3": 2, "node_confirms=3": 2} {
 		t.Run(query, func(t *testing.T) {
 			nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
-				nodes := startInOrder(env, 4)
-				path := keys + "k?" + query
-				nodes[0].WriteIdempotent(204, "PUT", path, "first", "1")
-				nodes[0].WriteIdempotent(204, "PUT", path, "second", "2")
-				nodes[2].Stop()
+				nodes := startInOrder(env, 5)
+				nodes[0].Put("k", "before")
+				context := nodes[0].Want(200, "GET", keys+"k", "").Header.Get("X-Cartwheel-Context")
+				headers := []string{"Content-Type", "text/plain", "Idempotency-Key", "1", "X-Cartwheel-Context", context}
 
-				nodes[0].WriteIdempotent(status, "PUT", path, "third", "3")
-				nodes[0].WriteIdempotent(status, "PUT", path, "first", "1")
-				nodes[1].Get("k", "third")
+				path := keys + "k?" + query
+				nodes[0].Want(204, "PUT", path, "first", headers...)
+				nodes[0].WriteIdempotent(204, "PUT", path, "second", "2")
+				nodes[0].Want(204, "PUT", path, "first", headers...)
+
+				for _, owner := range nodes[ownersUp:3] {
+					owner.Stop()
+				}
+				nodes[0].Want(503, "PUT", path, "first", headers...)
 			})
 		})
 	}
+}
+
+// With four zones and three owners, one zone has no owner, which each_quorum would refuse.
+func TestReplacedLocalRetryNeedsNoOtherZone(t *testing.T) {
+	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 4, func(c *node.Config) { c.Zone = c.Name })
+		nodes[0].Put("k", "before")
+		context := nodes[0].Want(200, "GET", keys+"k", "").Header.Get("X-Cartwheel-Context")
+		headers := []string{"Content-Type", "text/plain", "Idempotency-Key", "1", "X-Cartwheel-Context", context}
+
+		const path = keys + "k?w=local_quorum&r=quorum"
+		nodes[0].Want(204, "PUT", path, "first", headers...)
+		nodes[0].WriteIdempotent(204, "PUT", keys+"k", "second", "2")
+		nodes[0].Want(204, "PUT", path, "first", headers...)
+
+		nodes[2].Stop()
+		nodes[0].Want(204, "PUT", path, "first", headers...)
+		nodes[0].Get("k", "second")
+	})
 }

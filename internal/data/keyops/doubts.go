@@ -6,5 +6,5 @@ var DoubtfulWriteWarnings = []string{
 	partialReadWarning, nothingReplacedWarning, mayOverwriteWarning, shortReadWarning, shortRetryWarning,
 }
 
-// shortRetryWarning comes only from the PreviousRelease, where this release returns errRetryUnconfirmed.
+// shortRetryWarning comes only from the PreviousRelease, where this release fails with unconfirmedText.
 const shortRetryWarning = "This write has already been applied, but fewer owners than w have confirmed it, so a read may miss it."

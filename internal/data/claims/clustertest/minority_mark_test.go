@@ -150,6 +150,7 @@ func TestRetryOfAReplacedWriteNeedsTheOwnersOfItsPW(t *testing.T) {
 
 		w.WithQuery("pw=2").Send(503, c.Owners[0], 2)
 		w.WithQuery("pw=quorum").Send(503, c.Owners[0], 3)
-		w.WithQuery("pw=1").Send(204, c.Owners[0], 4)
+		w.WithQuery("pw=1").Send(503, c.Owners[0], 4)
+		w.WithQuery("w=1&pw=1").Send(204, c.Owners[0], 5)
 	})
 }
