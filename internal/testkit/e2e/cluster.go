@@ -210,3 +210,13 @@ func (l *Lab) Get(url string) ([]byte, error) {
 	}
 	return body, nil
 }
+
+// NodeIndex returns 0 for "n1", 1 for "n2", and so on.
+func NodeIndex(tb testing.TB, name string) int {
+	tb.Helper()
+	n, err := strconv.Atoi(name[1:])
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return n - 1
+}

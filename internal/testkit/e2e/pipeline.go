@@ -112,3 +112,11 @@ func AppendPut(dst []byte, path string, body []byte) []byte {
 	dst = append(strconv.AppendInt(dst, int64(len(body)), 10), "\r\n\r\n"...)
 	return append(dst, body...)
 }
+
+// ExpectStored returns an error unless the response acknowledges a write.
+func ExpectStored(_ int, a PipelineResponse) error {
+	if a.Status != http.StatusNoContent {
+		return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
+	}
+	return nil
+}

@@ -1,5 +1,5 @@
-// Package clients tests the Go, Python and JavaScript clients against real clusters. All clients run the same table of
-// scenarios, which is in scenarios_test.go.
+// Package clients tests the Go, Python and JavaScript clients against real clusters. All clients run the same tables of
+// scenarios, which are in scenarios_test.go.
 package clients
 
 import (

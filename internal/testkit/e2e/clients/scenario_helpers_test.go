@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -44,16 +45,28 @@ type scenario struct {
 
 func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
 	for _, l := range languages {
-		t.Run(l.name, func(t *testing.T) {
-			switch l.interpreter {
-			case "python3":
-				e2e.RequirePython(t)
-			case "node":
-				e2e.RequireNodeJS(t)
-			}
-			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-"), emptyContexts: map[string]string{}})
-		})
+		c.runInLanguage(t, l, run)
 	}
+}
+
+func (c *cluster) forAllLanguagesAtOnce(t *testing.T, run func(*scenario)) {
+	var group sync.WaitGroup
+	for _, l := range languages {
+		group.Go(func() { c.runInLanguage(t, l, run) })
+	}
+	group.Wait()
+}
+
+func (c *cluster) runInLanguage(t *testing.T, l language, run func(*scenario)) {
+	t.Run(l.name, func(t *testing.T) {
+		switch l.interpreter {
+		case "python3":
+			e2e.RequirePython(t)
+		case "node":
+			e2e.RequireNodeJS(t)
+		}
+		run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-"), emptyContexts: map[string]string{}})
+	})
 }
 
 func (s *scenario) connect(endpoints ...string) *driver {

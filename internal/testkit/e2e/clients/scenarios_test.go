@@ -6,14 +6,15 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// scenarios is the behaviour that all clients share. Each row runs with Go, Python, asyncio and JavaScript.
-//
-// A row runs on a single node, where no replica can be late, unless it needs several nodes.
-var scenarios = []struct {
+// A scenarioRow runs on a single node, where no replica can be late, unless it needs several nodes.
+type scenarioRow struct {
 	name  string
 	nodes int
 	run   func(*scenario)
-}{
+}
+
+// scenarios is the behaviour that all clients share. Each row runs with Go, Python, asyncio and JavaScript.
+var scenarios = []scenarioRow{
 	{"second put", 1, secondPut},
 	{"explicit sibling", 1, explicitSibling},
 	{"context of a missing key", 1, contextOfMissingKey},
@@ -46,13 +47,9 @@ var scenarios = []struct {
 	{"feed with resolve", 1, feedWithResolve},
 
 	{"requests per call", 1, requestsPerCall},
-	{"deadline", 1, deadline},
 	{"token over plain HTTP", 1, tokenOverPlainHTTP},
-	{"repeat of an applied write", 1, repeatOfAppliedWrite},
-	{"repeat with a context", 1, repeatWithContext},
 
 	{"lost response", 3, lostResponse},
-	{"late first attempt", 3, lateFirstAttempt},
 	{"late unsafe write", 3, lateUnsafeWrite},
 	{"overload", 3, overload},
 	{"feed gone", 3, feedGone},
@@ -61,8 +58,22 @@ var scenarios = []struct {
 	{"killed node", 3, killedNode},
 }
 
-// runScenarios runs the rows of the table that need a cluster of this size.
+// waitingScenarios mostly wait for timers, and harm only their own proxies, so their languages run at once.
+var waitingScenarios = []scenarioRow{
+	{"deadline", 1, deadline},
+	{"repeat of an applied write", 1, repeatOfAppliedWrite},
+	{"repeat with a context", 1, repeatWithContext},
+	{"late first attempt", 3, lateFirstAttempt},
+}
+
+// runScenarios runs the rows of the tables that need a cluster of this size.
 func (c *cluster) runScenarios(t *testing.T) {
+	for _, row := range waitingScenarios {
+		if row.nodes == len(c.urls) {
+			t.Run(row.name, func(t *testing.T) { c.forAllLanguagesAtOnce(t, row.run) })
+		}
+	}
+
 	for _, row := range scenarios {
 		if row.nodes == len(c.urls) {
 			t.Run(row.name, func(t *testing.T) { c.forEachLanguage(t, row.run) })

@@ -124,7 +124,7 @@ func (l *incrementLoad) incrementWithTimedIDs(t *testing.T, names []string) {
 	t.Helper()
 	for _, name := range names {
 		for range incrementClients {
-			_, err := l.nodes[nodeIndex(t, name)].Increment(t.Context(), counterKey(hotCounter), 1, client.ApplyOptions{})
+			_, err := l.nodes[e2e.NodeIndex(t, name)].Increment(t.Context(), counterKey(hotCounter), 1, client.ApplyOptions{})
 			if err != nil {
 				t.Fatalf("an increment at %s failed: %v", name, err)
 			}
@@ -139,12 +139,12 @@ func (l *incrementLoad) awaitIncrements(t *testing.T, names []string, atLeast ti
 	t.Helper()
 	want := map[string]int64{}
 	for _, name := range names {
-		want[name] = l.acknowledged[nodeIndex(t, name)].Load() + incrementClients + 1
+		want[name] = l.acknowledged[e2e.NodeIndex(t, name)].Load() + incrementClients + 1
 	}
 	e2e.Sleep(t.Context(), atLeast)
 	e2e.Eventually(t, e2e.ShortTimeout, "the nodes acknowledge increments", func() error {
 		for name, count := range want {
-			if got := l.acknowledged[nodeIndex(t, name)].Load(); got < count {
+			if got := l.acknowledged[e2e.NodeIndex(t, name)].Load(); got < count {
 				return fmt.Errorf("%s has acknowledged %d of %d increments, after %d retries in total", name, got, count, l.retries.Load())
 			}
 		}

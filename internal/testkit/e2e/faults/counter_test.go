@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -154,14 +153,4 @@ func (c *counterCluster) checkConverged(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// nodeIndex returns 0 for "n1", 1 for "n2", and so on.
-func nodeIndex(t *testing.T, name string) int {
-	t.Helper()
-	n, err := strconv.Atoi(name[1:])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n - 1
 }

@@ -188,7 +188,7 @@ func (c *linearizableCluster) testHotKey(t *testing.T) {
 	}
 
 	owners := c.owners(t, key)
-	survivor, killedAt := c.nodes[nodeIndex(t, owners[2])], time.Now()
+	survivor, killedAt := c.nodes[e2e.NodeIndex(t, owners[2])], time.Now()
 	c.apply(t, control.NodeSteps("kill", owners[0]))
 	e2e.Eventually(t, e2e.ShortTimeout, "the last write can be read", func() error { return expectText(t.Context(), survivor, key, lastText) })
 	readGap := time.Since(killedAt)

@@ -91,6 +91,7 @@ func TestWipedNode(t *testing.T) {
 // smallBucket has identical replicas.
 func awaitInSync(t *testing.T, nodes []*e2e.Node, keys int) {
 	t.Helper()
+	const sampleSize = 200
 	e2e.Eventually(t, e2e.LongTimeout, "the nodes are in sync", func() error {
 		if err := e2e.CheckRepaired(t, nodes); err != nil {
 			return err
@@ -143,7 +144,7 @@ func writeSmallKeys(t *testing.T, nodes []*e2e.Node, first, end int) {
 					var buf [128]byte
 					return e2e.AppendPut(dst, smallPath(from+i), smallValue(buf[:0], from+i))
 				},
-				expectStored)
+				e2e.ExpectStored)
 		})
 	}
 	wg.Wait()

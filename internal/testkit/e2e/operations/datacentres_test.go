@@ -50,7 +50,7 @@ func (d *dataCentres) awaitHealthy() {
 // expect repeats a command until it succeeds and prints the text.
 func (d *dataCentres) expect(text, command string) {
 	d.t.Helper()
-	awaitCommandOutput(d.t, d.admin, text, strings.Fields(command)...)
+	lab.AwaitCommandOutput(d.t, d.admin, text, strings.Fields(command)...)
 }
 
 func (d *dataCentres) run(page, heading string) {

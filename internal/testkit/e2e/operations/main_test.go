@@ -1,5 +1,5 @@
 // Package operations tests the procedures of the operator's manual: bootstrapping a cluster,
-// backups, TLS and tokens, proxies, monitoring, upgrades, and importing from Riak.
+// backups, TLS and tokens, proxies, monitoring, and importing from Riak.
 package operations
 
 import (

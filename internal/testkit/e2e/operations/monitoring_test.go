@@ -87,8 +87,8 @@ func scrapeLiveNode(t *testing.T) string {
 	if n.Metric(t, `cartwheel_build_info{version="e2e"}`) != 1 || n.Metric(t, "cartwheel_storage_commit_seconds_total") <= 0 {
 		t.Error("the metrics lack the version or the commit time")
 	}
-	awaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
-	awaitCommandOutput(t, n, `"kind": "durability"`, "status", "--json")
+	lab.AwaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
+	lab.AwaitCommandOutput(t, n, `"kind": "durability"`, "status", "--json")
 	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +138,7 @@ func TestMonitoringAndUpgradeDocuments(t *testing.T) {
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTPAddr(0)}
 	// This waits until all nodes have counted their records.
-	awaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
+	lab.AwaitCommandOutput(t, n, downgradeIsPossible, "status", "--downgrade")
 	runSectionRetryingLast(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
 	runSection(t, d, "docs/operate/upgrades.md", "Downgrade", "")
 	t.Run("doctor", func(t *testing.T) {

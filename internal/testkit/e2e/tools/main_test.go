@@ -1,5 +1,4 @@
-// Package tools tests the built-in tools for testing a cluster: "cartwheel bench", "cartwheel chaos" and "cartwheel check".
-// It also plants bugs in the binary to show that the checker finds them.
+// Package tools tests "cartwheel bench" and "cartwheel chaos".
 package tools
 
 import (

@@ -1,4 +1,4 @@
-package tools
+package checker
 
 import "cartwheel/internal/testkit/e2e"
 

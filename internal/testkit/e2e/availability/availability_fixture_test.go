@@ -1,4 +1,4 @@
-package faults
+package availability
 
 import (
 	"cmp"
@@ -46,7 +46,7 @@ func newProbeFixture(t *testing.T, d *e2e.Dev) *probeFixture {
 
 func (f *probeFixture) node(t *testing.T, name string) *e2e.Node {
 	t.Helper()
-	return &e2e.Node{Name: name, HTTP: f.dev.HTTPAddr(nodeIndex(t, name)), Lab: lab}
+	return &e2e.Node{Name: name, HTTP: f.dev.HTTPAddr(e2e.NodeIndex(t, name)), Lab: lab}
 }
 
 // awaitInSync waits until a node sees all members, and serves all its partitions.

@@ -1,4 +1,4 @@
-package faults
+package restarts
 
 import (
 	"fmt"
@@ -99,16 +99,8 @@ func writeRecords(t *testing.T, n *e2e.Node, r e2e.Records, first, end int) {
 	p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 8, Timeout: e2e.LongTimeout}
 	err := p.Run(end-first,
 		func(dst []byte, i int) []byte { return e2e.AppendPut(dst, r.Path(first+i), r.Value(nil, first+i)) },
-		expectStored)
+		e2e.ExpectStored)
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// expectStored returns an error unless the response acknowledges a write.
-func expectStored(_ int, a e2e.PipelineResponse) error {
-	if a.Status != http.StatusNoContent {
-		return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package operations
+package upgrades
 
 import (
 	"bytes"
@@ -46,16 +46,16 @@ func TestCopiesWithLatestRelease(t *testing.T) {
 	awaitCopy(older, 2*count)
 
 	// This write is only in the log, which the tables must not make look flushed.
-	awaitCommandOutput(t, newer, "", "put", "b", "last", "after the copy", "--w", "2")
+	lab.AwaitCommandOutput(t, newer, "", "put", "b", "last", "after the copy", "--w", "2")
 	older.Stop(t, syscall.SIGTERM)
 	newer.Kill()
 	newer.Lab = release
 	newer.Start(t)
 
 	for _, i := range []int{0, count / 2, count - 1} {
-		awaitCommandOutput(t, newer, string(records.Value(nil, i)), "get", "b", records.Key(i), "--r", "1")
+		lab.AwaitCommandOutput(t, newer, string(records.Value(nil, i)), "get", "b", records.Key(i), "--r", "1")
 	}
-	awaitCommandOutput(t, newer, "after the copy", "get", "b", "last", "--r", "1")
+	lab.AwaitCommandOutput(t, newer, "after the copy", "get", "b", "last", "--r", "1")
 
 	e2e.Restart(t, nodes, older)
 	awaitCopy(newer, 0)

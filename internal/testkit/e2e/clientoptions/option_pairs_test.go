@@ -1,4 +1,4 @@
-package clients
+package clientoptions
 
 import (
 	"crypto/tls"

@@ -1,4 +1,4 @@
-package operations
+package upgrades
 
 import (
 	"net/http"
@@ -35,9 +35,9 @@ func TestOlderReleaseAdmitsAnEmptyNode(t *testing.T) {
 	if command == nil {
 		t.Fatalf("the message names no command: %s", message)
 	}
-	awaitCommandOutput(t, members[0], "", append(strings.Fields(command[1]), "--yes")...)
-	awaitCommandOutput(t, members[0], "no membership change", "cluster", "status")
-	awaitCommandOutput(t, members[0], "healthy: all 3 members are up", "status", "--check")
+	lab.AwaitCommandOutput(t, members[0], "", append(strings.Fields(command[1]), "--yes")...)
+	lab.AwaitCommandOutput(t, members[0], "no membership change", "cluster", "status")
+	lab.AwaitCommandOutput(t, members[0], "healthy: all 3 members are up", "status", "--check")
 	for _, key := range []string{"before", "meanwhile"} {
 		mustSend(t, members[2], http.StatusOK, "GET", "/v1/buckets/b/keys/"+key+"?r=all", "")
 	}
@@ -66,8 +66,8 @@ func TestOlderReleaseNeedsAFullStop(t *testing.T) {
 	nodes := lab.StartClusterWithBinary(t, unsupportedRelease.newLab(t), 3)
 	nodes[0].MustPut(t, "/v1/buckets/b/keys/before")
 
-	restartWithBinary(t, nodes[0], lab)
-	awaitCommandOutput(t, nodes[0], upgradeAdvice, "status")
+	nodes[0].RestartWithBinary(t, lab)
+	lab.AwaitCommandOutput(t, nodes[0], upgradeAdvice, "status")
 	mustSend(t, nodes[0], http.StatusServiceUnavailable, "PUT", "/v1/buckets/b/keys/mixed", "v")
 	mustSend(t, nodes[1], http.StatusServiceUnavailable, "GET", "/v1/buckets/b/keys/before?pr=all", "")
 	nodes[1].MustPut(t, "/v1/buckets/b/keys/meanwhile")
@@ -79,7 +79,7 @@ func TestOlderReleaseNeedsAFullStop(t *testing.T) {
 		n.Lab = lab
 	}
 	e2e.Restart(t, nodes, nodes...)
-	awaitCommandOutput(t, nodes[0], "healthy: all 3 members are up", "status", "--check")
+	lab.AwaitCommandOutput(t, nodes[0], "healthy: all 3 members are up", "status", "--check")
 	for _, key := range []string{"before", "meanwhile"} {
 		mustSend(t, nodes[0], http.StatusOK, "GET", "/v1/buckets/b/keys/"+key+"?r=all", "")
 	}

@@ -1,4 +1,4 @@
-package tools
+package checker
 
 import (
 	"encoding/json"

@@ -1,8 +1,9 @@
-package operations
+package upgrades
 
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -128,8 +129,12 @@ func writeCredentials(t *testing.T, dir string, nodes []string) {
 		token := run("token", "add", role, "--role", role, "--tokens", tokens)
 		e2e.WriteFile(t, filepath.Join(dir, role+".token"), token)
 	}
+	content, err := os.ReadFile(tokens)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range nodes[1:] {
-		e2e.WriteFile(t, filepath.Join(dir, name, "tokens.yaml"), readFile(t, tokens))
+		e2e.WriteFile(t, filepath.Join(dir, name, "tokens.yaml"), string(content))
 	}
 }
 

@@ -1,11 +1,9 @@
-package operations
+package upgrades
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -26,17 +24,17 @@ func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 	previous := latestRelease.newLab(t)
 	nodes := lab.StartClusterWithBinary(t, previous, 3)
 	// All nodes own every key of an ordinary bucket, so only the writes to this bucket are forwarded to another node.
-	awaitCommandOutput(t, nodes[0], "", "props", "forwarded", "n_val=1")
+	lab.AwaitCommandOutput(t, nodes[0], "", "props", "forwarded", "n_val=1")
 	buckets := createBuckets(t, nodes[0])
 	mustSend(t, nodes[0], http.StatusNoContent, "PUT", "/v1/buckets/joined/keys/k", `{"a":"x","b":"y"}`, "Content-Type", "application/json")
-	awaitCommandOutput(t, nodes[0], "is ready", "index", "add", "joined", "ab_bin", "/a", "/b")
+	lab.AwaitCommandOutput(t, nodes[0], "is ready", "index", "add", "joined", "ab_bin", "/a", "/b")
 	addrs := []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}
-	w := startCounterLoad(t, client.Config{Endpoints: addrs, Cooldown: 100 * time.Millisecond})
+	w := e2e.StartCounterLoad(t, client.Config{Endpoints: addrs, Cooldown: 100 * time.Millisecond})
 	stopOverwrites := startOverwrites(t, addrs)
 	for i, n := range nodes {
-		w.awaitProgress(t)
-		restartWithBinary(t, n, lab)
-		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
+		w.AwaitProgress(t)
+		n.RestartWithBinary(t, lab)
+		lab.AwaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
 		checkJoinedIndex(t, nodes)
 		if i == len(nodes)-1 {
 			break
@@ -54,25 +52,25 @@ func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 	}
 
 	for _, n := range nodes {
-		w.awaitProgress(t)
-		restartWithBinary(t, n, previous)
-		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
+		w.AwaitProgress(t)
+		n.RestartWithBinary(t, previous)
+		lab.AwaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
 		checkJoinedIndex(t, nodes)
 	}
 	// The previous release would have turned the automatic types off if it had taken an upgraded member for an older one.
 	mustSend(t, nodes[0], http.StatusOK, "GET", "/v1/types/sets/buckets/b/keys", "")
 
-	w.awaitProgress(t)
-	t.Attr("upgrade", fmt.Sprintf("%d overwrites below /v1; %s", stopOverwrites(), w.stopAndVerify(t)))
+	w.AwaitProgress(t)
+	t.Attr("upgrade", fmt.Sprintf("%d overwrites below /v1; %s", stopOverwrites(), w.StopAndVerify(t)))
 }
 
 // checkJoinedIndex waits for the index that a node rebuilds after a change of its release, and queries it at every node.
 func checkJoinedIndex(t *testing.T, nodes []*e2e.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		awaitCommandOutput(t, n, "ready", "index", "list", "joined")
-		if r := mustSend(t, n, http.StatusOK, "GET", "/v1/buckets/joined/index/ab_bin/x%7Cy", ""); !strings.Contains(r.body, `["k"]`) {
-			t.Errorf("the query at %s has returned %s", n.Name, r.body)
+		lab.AwaitCommandOutput(t, n, "ready", "index", "list", "joined")
+		if r := mustSend(t, n, http.StatusOK, "GET", "/v1/buckets/joined/index/ab_bin/x%7Cy", ""); !strings.Contains(r.Body, `["k"]`) {
+			t.Errorf("the query at %s has returned %s", n.Name, r.Body)
 		}
 	}
 }
@@ -88,7 +86,7 @@ func startOverwrites(t *testing.T, addrs []string) (stop func() int) {
 	wg.Go(func() {
 		for ; ctx.Err() == nil; e2e.Sleep(ctx, 10*time.Millisecond) {
 			value := strconv.Itoa(writes)
-			if r, err := sendWithFailover(addrs, writes, "PUT", path, value); err != nil || r.status != http.StatusNoContent {
+			if r, err := sendWithFailover(addrs, writes, "PUT", path, value); err != nil || r.Status != http.StatusNoContent {
 				t.Errorf("overwrite %s: %+v, %v", value, r, err)
 				return
 			}
@@ -104,43 +102,9 @@ func startOverwrites(t *testing.T, addrs []string) (stop func() int) {
 	return stop
 }
 
-// sendWithFailover tries each address once, starting at the index first, until a node responds with a status other than 503.
-func sendWithFailover(addrs []string, first int, method, path, body string) (response, error) {
-	var errs error
-	for i := range addrs {
-		request, err := http.NewRequest(method, "http://"+addrs[(first+i)%len(addrs)]+path, strings.NewReader(body))
-		if err != nil {
-			return response{}, err
-		}
-		request.Header.Set("Content-Type", "text/plain")
-		r, err := lab.HTTP.Do(request)
-		if err == nil {
-			var read []byte
-			read, err = io.ReadAll(r.Body)
-			r.Body.Close()
-			if err == nil && r.StatusCode != http.StatusServiceUnavailable {
-				return response{r.StatusCode, r.Header, string(read)}, nil
-			}
-			err = errors.Join(err, fmt.Errorf("%s: %s", r.Status, read))
-		}
-		errs = errors.Join(errs, err)
-	}
-	return response{}, errs
-}
-
 // hasOnlyValue reports whether a read has found the value, and no siblings.
-func hasOnlyValue(r response, value string) bool {
-	return r.status == http.StatusOK && r.body == value
-}
-
-// mustSend sends a request to a node, and fails the test unless the response has the status.
-func mustSend(t *testing.T, n *e2e.Node, status int, method, path, body string, headers ...string) response {
-	t.Helper()
-	r := sendRequest(t, method, n.HTTP, path, body, append(headers, "Host", n.HTTP)...)
-	if r.status != status {
-		t.Fatalf("%s %s at %s: %d %s, want %d", method, path, n.Name, r.status, r.body, status)
-	}
-	return r
+func hasOnlyValue(r e2e.Response, value string) bool {
+	return r.Status == http.StatusOK && r.Body == value
 }
 
 // checkPutsAcrossNodes checks that a PUT at one node replaces a value that was written at the other node, and that the
@@ -163,8 +127,8 @@ func checkPutsAcrossNodes(t *testing.T, bucket string, keys int, first, second *
 			{first, "retried", "later", id},
 		} {
 			mustSend(t, step.node, http.StatusNoContent, "PUT", path, step.value, step.headers...)
-			if r := sendRequest(t, "GET", first.HTTP, path, "", "Host", first.HTTP); !hasOnlyValue(r, step.want) {
-				t.Fatalf("%s at %s, after step %d at %s: %+v, want only %q", path, first.Name, i, step.node.Name, r, step.want)
+			if r, err := send(first.HTTP, "GET", path, ""); err != nil || !hasOnlyValue(r, step.want) {
+				t.Fatalf("%s at %s, after step %d at %s: %+v (%v), want only %q", path, first.Name, i, step.node.Name, r, err, step.want)
 			}
 		}
 	}
@@ -194,7 +158,7 @@ func checkBucketPages(t *testing.T, want []string, nodes [2]*e2e.Node) {
 			Continuation string
 		}
 		r := mustSend(t, nodes[i%2], http.StatusOK, "GET", "/v1/buckets?"+query.Encode(), "")
-		if err := json.Unmarshal([]byte(r.body), &page); err != nil {
+		if err := json.Unmarshal([]byte(r.Body), &page); err != nil {
 			t.Fatal(err)
 		}
 		if got = append(got, page.Buckets...); page.Continuation == "" {
@@ -241,4 +205,11 @@ func checkPrefixDrop(t *testing.T, old, upgraded *e2e.Node) {
 		t.Fatalf("the drop at %s exited with code %d", upgraded.Name, code)
 	}
 	expectKeys("b-1")
+}
+
+// switchToNPerZone puts the three members into one zone with three replicas, and waits until the change has ended.
+func switchToNPerZone(t *testing.T, n *e2e.Node) {
+	t.Helper()
+	lab.AwaitCommandOutput(t, n, "has started", "cluster", "commit", "--zone", "n1=a,n2=a,n3=a", "--n-per-zone", "3", "--yes")
+	lab.AwaitCommandOutput(t, n, "no membership change", "cluster", "status")
 }

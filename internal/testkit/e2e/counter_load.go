@@ -1,4 +1,4 @@
-package operations
+package e2e
 
 import (
 	"context"
@@ -9,29 +9,29 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/testkit/e2e"
 )
 
-// counterLoad is a group of clients whose requests must all succeed. In each step, a client writes
+// CounterLoad is a group of clients whose requests must all succeed. In each step, a client writes
 // a new key, reads its counter, and writes the counter's next value. A context from one node is
 // therefore also sent to other nodes.
-type counterLoad struct {
-	e2e.Load
+type CounterLoad struct {
+	Load
 	client *client.Client
 	steps  [4]int // the number of steps that each client has completed; a client owns its entry until the load has stopped
 }
 
-func startCounterLoad(t *testing.T, cfg client.Config) *counterLoad {
-	t.Helper()
+// StartCounterLoad starts the load with the given settings of the Go client.
+func StartCounterLoad(tb testing.TB, cfg client.Config) *CounterLoad {
+	tb.Helper()
 	c, err := client.New(cfg)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
-	t.Cleanup(c.Close)
-	w := &counterLoad{client: c}
-	w.Load = e2e.Load{Clients: len(w.steps), Pause: 10 * time.Millisecond, MustSucceed: true}
-	w.Start(t, func(_ *http.Client, writer, step int) error {
-		err := w.runStep(context.WithoutCancel(t.Context()), writer, step)
+	tb.Cleanup(c.Close)
+	w := &CounterLoad{client: c}
+	w.Load = Load{Clients: len(w.steps), Pause: 10 * time.Millisecond, MustSucceed: true}
+	w.Start(tb, func(_ *http.Client, writer, step int) error {
+		err := w.runStep(context.WithoutCancel(tb.Context()), writer, step)
 		if err == nil {
 			w.steps[writer]++
 		}
@@ -44,7 +44,7 @@ func counterLoadKey(writer int, name string) client.Key {
 	return client.Key{Bucket: "counted" + strconv.Itoa(writer), Key: name}
 }
 
-func (w *counterLoad) runStep(ctx context.Context, writer, step int) error {
+func (w *CounterLoad) runStep(ctx context.Context, writer, step int) error {
 	value, counter := client.Value{Body: []byte(strconv.Itoa(step))}, counterLoadKey(writer, "counter")
 	if _, err := w.client.Put(ctx, counterLoadKey(writer, strconv.Itoa(step)), value, client.PutOptions{}); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (w *counterLoad) runStep(ctx context.Context, writer, step int) error {
 
 // readAndVerify reads a key and returns its context. It returns an error if the number is not among
 // the key's values.
-func (w *counterLoad) readAndVerify(ctx context.Context, key client.Key, number int) (string, error) {
+func (w *CounterLoad) readAndVerify(ctx context.Context, key client.Key, number int) (string, error) {
 	o, err := w.client.Get(ctx, key, client.GetOptions{})
 	if err != nil {
 		return "", err
@@ -75,21 +75,21 @@ func (w *counterLoad) readAndVerify(ctx context.Context, key client.Key, number 
 	return "", fmt.Errorf("%s has lost the value %d", key, number)
 }
 
-// awaitProgress waits until each client has completed 100 more steps.
-func (w *counterLoad) awaitProgress(t *testing.T) {
-	t.Helper()
-	w.AwaitSteps(t, 100)
+// AwaitProgress waits until each client has completed 100 more steps.
+func (w *CounterLoad) AwaitProgress(tb testing.TB) {
+	tb.Helper()
+	w.AwaitSteps(tb, 100)
 }
 
-// stopAndVerify stops the clients, checks the key of every completed step, and returns a summary.
-func (w *counterLoad) stopAndVerify(t *testing.T) string {
-	t.Helper()
+// StopAndVerify stops the clients, checks the key of every completed step, and returns a summary.
+func (w *CounterLoad) StopAndVerify(tb testing.TB) string {
+	tb.Helper()
 	w.Stop()
 	writes := 0
 	for i, steps := range w.steps {
 		for step := range steps {
-			if _, err := w.readAndVerify(t.Context(), counterLoadKey(i, strconv.Itoa(step)), step); err != nil {
-				t.Fatalf("an acknowledged write: %v", err)
+			if _, err := w.readAndVerify(tb.Context(), counterLoadKey(i, strconv.Itoa(step)), step); err != nil {
+				tb.Fatalf("an acknowledged write: %v", err)
 			}
 			writes += 2
 		}

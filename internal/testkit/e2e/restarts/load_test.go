@@ -1,4 +1,4 @@
-package faults
+package restarts
 
 import (
 	"fmt"
@@ -44,7 +44,10 @@ func TestLoadWhileNodeIsKilled(t *testing.T) {
 	third := nodes[2]
 
 	// Anti-entropy could otherwise repair the restarted node before the reads do.
-	membershipScenario{lab: lab}.runCommand(t, nodes[0], "cluster", "pause")
+	pause := e2e.Command{Args: []string{"cluster", "pause", "--endpoint", "http://" + nodes[0].HTTP}}
+	if p, code := lab.Run(t, e2e.ShortTimeout, pause); code != 0 {
+		t.Fatalf("cluster pause: exit code %d:\n%s", code, p.Stderr.String())
+	}
 
 	runLoadCommand(t, nodes, writeRecordFile(t, old, 0, changed), changed)
 	mainLoad := startLoadCommand(t, nodes, writeRecordFile(t, current, changed, total))
@@ -158,7 +161,7 @@ func awaitPuts(t *testing.T, nodes []*e2e.Node, want int) {
 	})
 }
 
-// sampleSize is the number of keys whose replicas countStaleReplicas and awaitInSync compare.
+// sampleSize is the number of keys whose replicas countStaleReplicas compares.
 const sampleSize = 200
 
 // countStaleReplicas compares a sample of the records on node n and on the named node. It returns
