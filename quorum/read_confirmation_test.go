@@ -35,6 +35,7 @@ func TestNeedsConfirmation(t *testing.T) {
 		{Options{W: LevelLocalQuorum, DW: 3}, false, twoZones, true},
 		{Options{W: LevelLocalQuorum}, false, majority, false},
 		{Options{W: LevelLocalQuorum, R: LevelQuorum}, false, twoZones, true},
+		{Options{W: LevelLocalQuorum, R: LevelQuorum}, true, local, false},
 		{Options{W: LevelEachQuorum}, false, twoZones, true},
 		{Options{W: LevelEachQuorum}, true, local, true},
 		{Options{DW: LevelEachQuorum}, false, twoZones, true},
@@ -83,4 +84,24 @@ func TestConfirmationIncludesNoStub(t *testing.T) {
 			t.Errorf("the read includes %+v: %t", earlier.Object, isIncluded)
 		}
 	}
+}
+
+func TestConfirmationRepairsWithTheValuesOfAnotherZone(t *testing.T) {
+	runTwoZones(t, func(t *testing.T, _ *testCluster, a, _ []*testNode) {
+		remote := newObject(99, "remote")
+		w := PlannedWrite{Options: zoneOptions(LevelLocalQuorum)}
+		w.DW = LevelAll
+
+		read := PlanRead(ForConfirmation, &w)
+		read.Key = testKey
+		read.Include(&GetResult{Object: remote})
+		_, err := read.Run(t.Context(), a[0].coordinator.Get, &w.Timeout)
+		mustSucceed(t, err)
+
+		for _, owner := range a[:3] {
+			if got := owner.object(testKey); !got.Equal(remote) {
+				t.Errorf("an owner has %q", joinValues(got))
+			}
+		}
+	})
 }
