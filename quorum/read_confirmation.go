@@ -17,19 +17,23 @@ func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan, read Receipt) bool 
 		return false
 	}
 
-	// A read repairs only owners.
-	if read.Fallbacks > 0 || w.PW != 0 || w.mayLackZoneMajority(precheck) {
+	// A read repairs only owners, and only the search for an earlier attempt waits for the repairs.
+	hasRepairedMajority := read.Fallbacks == 0 && precheck.Reasons.Has(ForRetry)
+	if !hasRepairedMajority || w.PW != 0 || w.mayLackZoneMajority(precheck) {
 		return true
 	}
+
+	// Further owners may have replied without being repaired, as in a session.
+	repaired := min(read.Replicas, read.N/2+1)
 
 	// The receipt does not say how many of its replicas are in the zone of a local write.
 	mayCountOtherZones := w.CountsOneZone(w.PerZone) && !read.Local
 	if mayCountOtherZones {
-		read.Replicas = 1
+		repaired = 1
 	}
 
 	needed := greatestCount(w.W, w.DW, w.NodeConfirms)
-	return needed == LevelAll || int(needed) > read.Replicas
+	return needed == LevelAll || int(needed) > repaired
 }
 
 // mayLackZoneMajority reports whether the write needs the majority of a zone that its precheck has
@@ -45,7 +49,7 @@ func (w *PlannedWrite) mayLackZoneMajority(precheck *ReadPlan) bool {
 }
 
 // repairWriteQuorums makes a read count the same owners as its write, and need as many of them.
-// It needs at least a majority, as the precheck does.
+// It needs at least a majority, which overlaps with the owners that the precheck has repaired.
 func (p *ReadPlan) repairWriteQuorums(w *PlannedWrite) {
 	p.RepairBefore = true
 	p.Sloppy = false
@@ -63,14 +67,6 @@ func (p *ReadPlan) repairWriteQuorums(w *PlannedWrite) {
 		p.R = LevelLocalQuorum
 	default:
 		p.R = LevelQuorum.AtLeast(greatestCount(w.W, w.DW), w.Replicas)
-	}
-}
-
-// Include makes the read merge the result of an earlier read, which may have had other owners. A stub
-// has no values, and is left out.
-func (p *ReadPlan) Include(earlier *GetResult) {
-	if !earlier.Object.IsStub() {
-		p.earlier = earlier
 	}
 }
 

@@ -1,10 +1,6 @@
 package quorum
 
-import (
-	"testing"
-
-	"cartwheel/vclock"
-)
+import "testing"
 
 func TestNeedsConfirmation(t *testing.T) {
 	majority := Receipt{Replicas: 2, Primaries: 2, N: 3}
@@ -23,6 +19,7 @@ func TestNeedsConfirmation(t *testing.T) {
 		{Options{W: 2, DW: 2, NodeConfirms: 2}, false, majority, false},
 		{Options{W: 2, Sloppy: true}, false, Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 3}, true},
 		{Options{W: 3}, false, majority, true},
+		{Options{W: 3}, false, Receipt{Replicas: 3, Primaries: 3, N: 3}, true},
 		{Options{W: 1, DW: 3}, false, majority, true},
 		{Options{W: 1, NodeConfirms: 3}, false, majority, true},
 		{Options{W: LevelAll, DW: 1}, false, majority, true},
@@ -49,6 +46,14 @@ func TestNeedsConfirmation(t *testing.T) {
 	}
 }
 
+func TestPrecheckOfAConditionConfirmsNothing(t *testing.T) {
+	w := PlannedWrite{Options: Options{R: 2, W: 2}, Replicas: 3}
+	precheck := PlanRead(ForCondition, &w)
+	if !w.NeedsConfirmation(&precheck, Receipt{Replicas: 2, Primaries: 2, N: 3}) {
+		t.Error("the retry relies on a read that has not waited for its repairs")
+	}
+}
+
 func TestConfirmationHasTheQuorumsOfItsWrite(t *testing.T) {
 	for write, want := range map[Options]Options{
 		{W: 1, PW: 2}:                  {R: LevelQuorum, PR: 2, NodeConfirms: 1},
@@ -67,41 +72,4 @@ func TestConfirmationHasTheQuorumsOfItsWrite(t *testing.T) {
 			t.Errorf("the write %+v reads with %+v, want %+v", write, read, want)
 		}
 	}
-}
-
-func TestConfirmationIncludesNoStub(t *testing.T) {
-	object := newObject(1, "milk")
-	stub, err := vclock.DecodeStub(object.AppendStub(nil, 0))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for _, earlier := range []GetResult{{Object: object}, {Object: stub}} {
-		var read ReadPlan
-		read.Include(&earlier)
-
-		if isIncluded := read.earlier != nil; isIncluded == earlier.Object.IsStub() {
-			t.Errorf("the read includes %+v: %t", earlier.Object, isIncluded)
-		}
-	}
-}
-
-func TestConfirmationRepairsWithTheValuesOfAnotherZone(t *testing.T) {
-	runTwoZones(t, func(t *testing.T, _ *testCluster, a, _ []*testNode) {
-		remote := newObject(99, "remote")
-		w := PlannedWrite{Options: zoneOptions(LevelLocalQuorum)}
-		w.DW = LevelAll
-
-		read := PlanRead(ForConfirmation, &w)
-		read.Key = testKey
-		read.Include(&GetResult{Object: remote})
-		_, err := read.Run(t.Context(), a[0].coordinator.Get, &w.Timeout)
-		mustSucceed(t, err)
-
-		for _, owner := range a[:3] {
-			if got := owner.object(testKey); !got.Equal(remote) {
-				t.Errorf("an owner has %q", joinValues(got))
-			}
-		}
-	})
 }

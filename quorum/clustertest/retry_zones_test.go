@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/testkit/nodetest"
@@ -90,5 +91,21 @@ func TestReplacedLocalRetryNeedsNoOtherZone(t *testing.T) {
 		nodes[2].Stop()
 		nodes[0].Want(204, "PUT", path, "first", headers...)
 		nodes[0].Get("k", "second")
+	})
+}
+
+// Without an attempt number, the only reason for the precheck is the condition, so it reads with r=1.
+func TestReplacedRetryOfAConditionalWriteNeedsItsQuorum(t *testing.T) {
+	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3)
+		const path = "/buckets/b/keys/k?r=1"
+		headers := []string{"Content-Type", "text/plain", "If-None-Match", "*", "X-Cartwheel-Request-Id", strings.Repeat("a", 32)}
+
+		env.CutApart(nodes[:1], nodes[1:])
+		env.AwaitDown(nodes[:1], nodes[1:]...)
+		nodes[0].Want(204, "PUT", path+"&w=1", "milk", headers...)
+		nodes[0].Want(204, "PUT", keys+"k?r=1&w=1", "eggs", nodetest.AsText...)
+
+		nodes[0].Want(503, "PUT", path, "milk", headers...)
 	})
 }

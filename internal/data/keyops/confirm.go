@@ -18,7 +18,6 @@ func (op *Op) confirmSuperseded(ctx context.Context, precheck *quorum.ReadPlan, 
 	}
 
 	read := op.planRead(quorum.ForConfirmation)
-	read.Include(&found)
 	got, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
 	op.Result.Receipt = got.Receipt
 
@@ -27,7 +26,7 @@ func (op *Op) confirmSuperseded(ctx context.Context, precheck *quorum.ReadPlan, 
 		return got.Receipt, &Error{Code: Unavailable, Text: unconfirmedText, Causes: missed.Causes}
 	}
 
-	// If the precheck has returned a stub, the read may have asked only owners that lack its values.
+	// The precheck may have found the write on a fallback node, in another zone or on a minority.
 	hasMissedObject := err == nil && !got.Object.Clock.Descends(found.Object.Clock)
 	if hasMissedObject {
 		return got.Receipt, reject(Unavailable, unconfirmedText)
