@@ -67,6 +67,7 @@ func flipEachBitOfAnIndex(t *testing.T) {
 	outcomes := map[string]int{}
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
+		s.db.Monitor() // The store's own timer calls this at any moment.
 		for how, read := range map[string]func(engine.Snapshot, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
 			if !Patched() && endsUnpatchedProcess(index) {
 				outcomes["fatal"]++

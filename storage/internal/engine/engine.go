@@ -132,7 +132,12 @@ func (e *Engine) CanReclaim() bool { return e.patched != nil }
 // Monitor measures the tables and prepares new ones for reads. It reports whether compactions have advanced during a stall.
 func (e *Engine) Monitor() (hasProgressed bool) {
 	e.MeasureTables()
-	e.RefreshBlockChecker()
+
+	// To list its tables, an unpatched Badger reads all their indexes unverified, and can panic.
+	if e.blocks.Load().IsOutdated() {
+		e.RefreshBlockChecker()
+	}
+
 	hasProgressed = e.trackCompactionProgress()
 	e.adviseTables()
 	return hasProgressed

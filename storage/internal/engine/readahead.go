@@ -2,6 +2,7 @@ package engine
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
@@ -17,13 +18,14 @@ type tableAdvice struct {
 	db         *badger.DB // nil until the store serves requests
 	mappings   disk.ReadAhead
 	tableBytes int64
+	levels     []badger.LevelInfo // the state from which sequential was derived
 	sequential map[string]bool
 }
 
 // startAdvising advises the kernel on the existing tables, and enables adviseTables.
 func (e *Engine) startAdvising() {
 	e.advice.mu.Lock()
-	e.advice.db, e.advice.tableBytes = e.db, -1
+	e.advice.db, e.advice.tableBytes, e.advice.levels = e.db, -1, nil
 	e.advice.mu.Unlock()
 	e.adviseTables()
 }
@@ -37,11 +39,9 @@ func (e *Engine) adviseTables() {
 	if a.db == nil {
 		return
 	}
-	sequential, size := map[string]bool{}, e.TableBytes.Load()
+	sequential, size := a.sequential, e.TableBytes.Load()
 	if !Patched() {
-		for _, t := range lsm.DueForCompaction(a.db.Levels(), a.db.Tables()) {
-			sequential[table.IDToFilename(t.ID)] = true
-		}
+		sequential = a.findCompactionInput()
 	}
 	if size == a.tableBytes && maps.Equal(sequential, a.sequential) {
 		return
@@ -50,4 +50,20 @@ func (e *Engine) adviseTables() {
 	if err := a.mappings.Advise(e.Dir, disk.TableSuffix, sequential); err != nil {
 		e.Log.Warn("could not set the read-ahead of the table files; disk reads may be slower than necessary", "err", err)
 	}
+}
+
+// findCompactionInput returns the files that are due for a compaction. Like Monitor, it lists the
+// tables only if they have changed.
+func (a *tableAdvice) findCompactionInput() map[string]bool {
+	levels := a.db.Levels()
+	if slices.Equal(levels, a.levels) {
+		return a.sequential
+	}
+	a.levels = levels
+
+	input := map[string]bool{}
+	for _, t := range lsm.DueForCompaction(levels, a.db.Tables()) {
+		input[table.IDToFilename(t.ID)] = true
+	}
+	return input
 }

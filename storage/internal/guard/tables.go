@@ -126,6 +126,16 @@ func (c *BlockChecker) Refresh() error {
 	return c.replace(nil)
 }
 
+// IsOutdated reports whether a flush or a compaction has followed the last successful Refresh.
+func (c *BlockChecker) IsOutdated() bool {
+	if c == nil {
+		return false
+	}
+
+	tables := c.readOnce(func(*tableSet) {})
+	return !hasSameTables(tables.levels, c.db.Levels())
+}
+
 // replace makes the database's tables the current set. If outdated is not nil, it replaces only that set.
 func (c *BlockChecker) replace(outdated *tableSet) error {
 	c.turn <- struct{}{}
