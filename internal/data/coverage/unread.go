@@ -90,9 +90,10 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 		}
 	}
 
-	for _, m := range InZone(r.Ring, r.Unreachable, zone) {
+	for _, m := range r.Unreachable {
+		isInScope := zone == "" || ZoneOf(r.Ring, m) == zone || r.isInRetiringZone(m)
 		isFallback := !slices.Contains(r.Owners, m) && members[m].Status != ring.StatusJoining
-		if isFallback {
+		if isInScope && isFallback {
 			unread = append(unread, m)
 		}
 	}
@@ -100,4 +101,11 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	// A write that only force-removed members had is gone, and the cluster has reported that loss.
 	canReturn := hasHints || slices.ContainsFunc(unread, func(m int) bool { return !members[m].Dead })
 	return canReturn && len(unread)+hintedSlots >= neededNodes
+}
+
+// isInRetiringZone reports whether a read of all zones needs a member although its zone has no owner.
+// Before the switch, that zone could acknowledge writes with its own hints for the next owners.
+func (r Reading) isInRetiringZone(member int) bool {
+	isClusterReadInChange := r.Zone == "" && r.Ring.Also() != nil
+	return isClusterReadInChange && len(InZone(r.Ring, r.Owners, ZoneOf(r.Ring, member))) == 0
 }

@@ -53,6 +53,7 @@ func TestMayMissWrites(t *testing.T) {
 		{"each for deletes", six, "", func(b *bucket) { b.W, b.RW = 1, props.EachMajority }, nil, [][]int{{0}}},
 		{"per zone", six, "", func(b *bucket) { b.PerZone, b.W = true, 2 }, [][]int{{0, 5}}, [][]int{{0, 3}, {8, 9}}},
 		{"formerly per zone", six, "", func(b *bucket) { b.WasPerZone = true }, [][]int{{0, 5}}, [][]int{{0, 3}}},
+		{"a zone without owners", six[:3], "", func(b *bucket) { b.PerZone = true }, [][]int{{0, 9}}, [][]int{{0, 3}}},
 		{"local scan", six, "a", func(b *bucket) { b.PerZone = true }, [][]int{{0, 5, 6, 7, 8}}, [][]int{{0, 3}}},
 	} {
 		b := bucket{NVal: len(test.owners), W: props.Majority, RW: props.Majority, DW: props.Majority, DWFollowsW: true, SloppyQuorum: true}
@@ -64,6 +65,42 @@ func TestMayMissWrites(t *testing.T) {
 			if got, want := reading.MayMissWrites(b), i >= len(test.safe); got != want {
 				t.Errorf("%s without the members %v: got %v, want %v", test.name, unread, got, want)
 			}
+		}
+	}
+}
+
+// The zone a is retiring. Its nodes may not know of the switch yet, and can then acknowledge a write
+// among themselves, with local hints for the next owners in the other zones.
+func TestRetiringZoneMayHaveWrites(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 1, N: 3, Tokens: 1, Stage: ring.StageSwitching}
+	for m, zone := range "aaabbbcccc" {
+		name := fmt.Sprintf("n%02d", m)
+		status := map[rune]ring.Status{'a': ring.StatusLeaving, 'b': ring.StatusMember, 'c': ring.StatusMember}[zone]
+		d.Members = append(d.Members, ring.Member{UUID: name, Name: name, Zone: string(zone), Weight: 1, Status: status})
+	}
+	r, err := ring.New(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, test := range []struct {
+		zone        string
+		unreachable []int
+		want        bool
+	}{
+		{"", []int{0}, false},
+		{"", []int{0, 1}, true},
+		{"", []int{0, 5}, true},
+		{"", []int{5, 9}, false},
+		{"b", []int{0, 1, 2}, false}, // A local list promises only the writes of its own zone.
+	} {
+		owners := []int{3, 4, 5, 6, 7, 8}
+		read := slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return slices.Contains(test.unreachable, m) })
+		bucket := props.Properties{NVal: 3, PerZone: true, W: props.Majority, RW: props.Majority, DWFollowsW: true, SloppyQuorum: true}
+
+		reading := Reading{Ring: r, Zone: test.zone, Owners: owners, Read: read, Unreachable: test.unreachable}
+		if got := reading.MayMissWrites(bucket); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
 		}
 	}
 }
