@@ -103,8 +103,8 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	return canReturn && len(unread)+hintedSlots >= neededNodes
 }
 
-// isInRetiringZone reports whether a read of all zones needs a member although its zone has no owner.
-// Before the switch, that zone could acknowledge writes with its own hints for the next owners.
+// isInRetiringZone reports whether a read of all zones needs a member whose zone may just have lost its
+// owners. That zone could acknowledge a write alone, by storing hints for the next owners.
 func (r Reading) isInRetiringZone(member int) bool {
 	isClusterReadInChange := r.Zone == "" && r.Ring.Also() != nil
 	return isClusterReadInChange && len(InZone(r.Ring, r.Owners, ZoneOf(r.Ring, member))) == 0

@@ -26,7 +26,7 @@ func (op *Op) confirmSuperseded(ctx context.Context, precheck *quorum.ReadPlan, 
 		return got.Receipt, &Error{Code: Unavailable, Text: unconfirmedText, Causes: missed.Causes}
 	}
 
-	// The precheck may have found the write on a fallback node, in another zone or on a minority.
+	// The owners of this read may lack the object, because the precheck may have found it elsewhere.
 	hasMissedObject := err == nil && !got.Object.Clock.Descends(found.Object.Clock)
 	if hasMissedObject {
 		return got.Receipt, reject(Unavailable, unconfirmedText)
