@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/ristretto/v2/z"
@@ -67,7 +69,6 @@ func flipEachBitOfAnIndex(t *testing.T) {
 	outcomes := map[string]int{}
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
-		s.db.Monitor() // The store's own timer calls this at any moment.
 		for how, read := range map[string]func(engine.Snapshot, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
 			if !Patched() && endsUnpatchedProcess(index) {
 				outcomes["fatal"]++
@@ -93,6 +94,28 @@ func flipEachBitOfAnIndex(t *testing.T) {
 	if t.Log(outcomes); outcomes["found"] < outcomes["reported"] || outcomes["reported"] == 0 {
 		t.Error("most damage should cost no record, and some should be reported")
 	}
+}
+
+// To list its tables, an unpatched Badger follows the offset that this test corrupts.
+func TestGuardKeepsAnIdleStoreWithACorruptIndexRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ := storeWithTwoVersions(t)
+		s := mustOpen(t, cfg)
+		defer mustClose(t, s)
+		time.Sleep(3 * engine.MonitorInterval)
+
+		path := tablePath(cfg.Dir, 2)
+		begin, _ := indexOf(t, path)
+		vtableOffset := begin + int(mapIndex(t, path).Table().Pos)
+		flipInPlace(t, path, vtableOffset+3, 1<<6)
+		defer flipInPlace(t, path, vtableOffset+3, 1<<6)
+
+		time.Sleep(3 * engine.MonitorInterval)
+		corrupt, _, err := s.db.Verify(t.Context(), 0, 1, false, func(int) error { return nil })
+		if corrupt != 1 || err != nil {
+			t.Errorf("the scrub has found %d corrupt tables, and its error is %v", corrupt, err)
+		}
+	})
 }
 
 // indexOf returns the offsets of a table's index. The index is followed by its length, a checksum

@@ -36,16 +36,25 @@ var errCorruptIndex = errors.New("restart the node to replace the table")
 
 // Verify implements storage.Store.Verify for the data that is in tables.
 func (e *Engine) Verify(ctx context.Context, part, parts int, keep bool, wait func(int) error) (corrupt, left int, err error) {
-	for _, t := range e.db.Tables() {
+	tables, err := e.listTables()
+	if err != nil {
+		return 0, 0, err
+	}
+	for _, t := range tables {
 		if t.ID%uint64(parts) != uint64(part) {
 			continue
 		}
 		path := table.NewFilename(t.ID, e.Dir)
 		err := e.verifyTable(path, wait)
-		if err == nil || !e.HasTable(t.ID) { // A compaction truncates the files that it has replaced.
+		if err == nil {
 			continue
 		}
+		current, listErr := e.listTables()
 		switch {
+		case listErr != nil:
+			return corrupt, left, listErr
+		case !slices.ContainsFunc(current, func(c badger.TableInfo) bool { return c.ID == t.ID }):
+			continue // A compaction truncates the files that it has replaced.
 		case errors.Is(err, fs.ErrNotExist): // The memory mapping still has the content.
 			err = fmt.Errorf("the table file is missing: %w", errCorruptIndex)
 		case errors.Is(err, errCorruptIndex): // Reads use the index unchecked, and may have missed records.
@@ -74,6 +83,14 @@ func (e *Engine) Verify(ctx context.Context, part, parts int, keep bool, wait fu
 		e.Log.Error("a table file is corrupt", "file", path, "err", err, "replaced", replaced)
 	}
 	return corrupt, left, ctx.Err()
+}
+
+// listTables lists the tables without the panic that a corrupt index causes in an unpatched Badger.
+func (e *Engine) listTables() ([]badger.TableInfo, error) {
+	if checker := e.blocks.Load(); checker != nil {
+		return checker.Tables()
+	}
+	return e.db.Tables(), nil
 }
 
 // findCorruptNeighbors verifies the tables that a compaction of t would rewrite along with it, and

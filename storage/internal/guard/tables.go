@@ -128,12 +128,23 @@ func (c *BlockChecker) Refresh() error {
 
 // IsOutdated reports whether a flush or a compaction has followed the last successful Refresh.
 func (c *BlockChecker) IsOutdated() bool {
-	if c == nil {
+	if c == nil || c.audit.HasHalted() { // No Refresh succeeds after a halt.
 		return false
 	}
 
 	tables := c.readOnce(func(*tableSet) {})
 	return !hasSameTables(tables.levels, c.db.Levels())
+}
+
+// Tables lists the tables of the database. Unlike Badger, it reads their indexes only after a flush or a compaction.
+func (c *BlockChecker) Tables() (infos []badger.TableInfo, err error) {
+	err = c.read(func(tables *tableSet) {
+		infos = nil
+		for _, t := range slices.Concat(tables.runs...) {
+			infos = append(infos, t.info)
+		}
+	})
+	return infos, err
 }
 
 // replace makes the database's tables the current set. If outdated is not nil, it replaces only that set.
