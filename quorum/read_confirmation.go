@@ -13,18 +13,22 @@ import "slices"
 // NeedsConfirmation reports whether such a retry reads with the quorums of its write, given the plan
 // and the receipt of its precheck.
 func (w *PlannedWrite) NeedsConfirmation(precheck *ReadPlan, read Receipt) bool {
+	// Only the search for an earlier attempt waits for its repairs. Any other receipt may count owners that lack the write.
+	if !precheck.Reasons.Has(ForRetry) {
+		return true
+	}
+
 	if w.AcceptsOneReplica(read.Primaries > 0) {
 		return false
 	}
 
-	// A read repairs only owners, and only the search for an earlier attempt waits for the repairs.
-	hasRepairedMajority := read.Fallbacks == 0 && precheck.Reasons.Has(ForRetry)
-	if !hasRepairedMajority || w.PW != 0 || w.mayLackZoneMajority(precheck) {
+	// A read repairs only owners.
+	if read.Fallbacks > 0 || w.PW != 0 || w.mayLackZoneMajority(precheck) {
 		return true
 	}
 
-	// Further owners may have replied without being repaired, as in a session.
-	repaired := min(read.Replicas, read.N/2+1)
+	// The precheck has repaired a majority, which may be only two of the next owners while N is lowered.
+	repaired := min(read.Replicas, 2)
 
 	// The receipt does not say how many of its replicas are in the zone of a local write.
 	mayCountOtherZones := w.CountsOneZone(w.PerZone) && !read.Local

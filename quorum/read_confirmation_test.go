@@ -20,6 +20,7 @@ func TestNeedsConfirmation(t *testing.T) {
 		{Options{W: 2, Sloppy: true}, false, Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 3}, true},
 		{Options{W: 3}, false, majority, true},
 		{Options{W: 3}, false, Receipt{Replicas: 3, Primaries: 3, N: 3}, true},
+		{Options{W: 3}, false, Receipt{Replicas: 3, Primaries: 3, N: 5}, true},
 		{Options{W: 1, DW: 3}, false, majority, true},
 		{Options{W: 1, NodeConfirms: 3}, false, majority, true},
 		{Options{W: LevelAll, DW: 1}, false, majority, true},
@@ -36,7 +37,7 @@ func TestNeedsConfirmation(t *testing.T) {
 		{Options{W: LevelEachQuorum}, false, twoZones, true},
 		{Options{W: LevelEachQuorum}, true, local, true},
 		{Options{DW: LevelEachQuorum}, false, twoZones, true},
-		{Options{W: LevelEachQuorum, DW: 3, R: LevelEachQuorum}, false, twoZones, false},
+		{Options{W: LevelEachQuorum, DW: 2, R: LevelEachQuorum}, false, twoZones, false},
 	} {
 		w := PlannedWrite{Options: test.options, PerZone: test.perZone, Replicas: test.read.N}
 		precheck := PlanRead(ForRetry, &w)
@@ -47,10 +48,12 @@ func TestNeedsConfirmation(t *testing.T) {
 }
 
 func TestPrecheckOfAConditionConfirmsNothing(t *testing.T) {
-	w := PlannedWrite{Options: Options{R: 2, W: 2}, Replicas: 3}
-	precheck := PlanRead(ForCondition, &w)
-	if !w.NeedsConfirmation(&precheck, Receipt{Replicas: 2, Primaries: 2, N: 3}) {
-		t.Error("the retry relies on a read that has not waited for its repairs")
+	for _, o := range []Options{{R: 2, W: 2}, {R: 2, W: 1, Sloppy: true}, {R: 2, W: 1, PW: 1, Sloppy: true}} {
+		w := PlannedWrite{Options: o, Replicas: 3}
+		precheck := PlanRead(ForCondition, &w)
+		if !w.NeedsConfirmation(&precheck, Receipt{Replicas: 2, Primaries: 2, N: 3}) {
+			t.Errorf("%+v: the retry relies on a read that has not waited for its repairs", o)
+		}
 	}
 }
 
