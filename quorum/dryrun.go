@@ -30,7 +30,7 @@ type DryRun struct {
 // dryRunWrite predicts the outcome of a write. It tallies a put that all available members have
 // acknowledged and that all other members have refused.
 func (r *route) dryRunWrite(o *Options, up func(member int) bool) (v DryRun, err error) {
-	p := putCore{route: *r, sloppy: o.Sloppy, dotAssigned: true}
+	p := putCore{route: *r, sloppy: o.Sloppy, dotAssigned: true, localSlot: -1}
 	if p.quorums, err = p.route.resolveWrite(o, ""); err != nil {
 		return v, err
 	}
@@ -47,13 +47,13 @@ func (r *route) dryRunWrite(o *Options, up func(member int) bool) (v DryRun, err
 			s.primary = ackReceived
 			v.Asked = append(v.Asked, owner)
 		case o.Sloppy && next >= 0 && p.route.mayUseFallback(len(p.slots)):
-			s.hinted = true
+			s.hinted, s.hintHolder = true, fallbacks[next]
 			v.StandIns = append(v.StandIns, fallbacks[next])
 		}
-		if p.mayHintLocally() {
-			s.localHint = ackReceived // counts only if nothing else fills the slot
-		}
 		p.slots = append(p.slots, s)
+	}
+	for _, call := range p.hintNextOwners(nil, 0) {
+		p.slots[call.slot].nextHint = ackReceived
 	}
 	s, result := p.countVotes(p.slots)
 	if v.OK = result == quorumMet; !v.OK {

@@ -130,8 +130,7 @@ func recordKey(owner, name string) string {
 func (n *testNode) checkTarget(t Target) {
 	r := n.cluster.ring
 	owns := r.Owns(n.index, t.Partition, t.N)
-	// Next owners in the copying stage are still fallback nodes, and a coordinator stores local
-	// hints for them.
+	// In the copying stage, an owner of one placement can be a fallback node of the other.
 	if owner, ok := r.Index(t.For); t.For == "" && !owns || t.For != "" && (owner == n.index || owns && r.Stage() != ring.StageCopying || !ok || !r.Owns(owner, t.Partition, t.N)) {
 		n.cluster.t.Errorf("node %d was asked for %q, of owners %v", n.index, t.For, r.Preference(t.Partition)[:t.N])
 	}

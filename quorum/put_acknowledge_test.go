@@ -53,8 +53,8 @@ func TestSlotWithTwoHintsIsDurableIfAStoredHintIsSynced(t *testing.T) {
 		"failed, then unsynced": {failed, WriteReply{}, 0},
 	} {
 		slot := writeSlot{primary: ackFailed, pendingHints: 2}
-		slot.recordReply(true, tc.first)
-		slot.recordReply(true, tc.second)
+		slot.recordReply(putCall{hint: true}, tc.first)
+		slot.recordReply(putCall{hint: true}, tc.second)
 
 		p := putCore{dotAssigned: true, sloppy: true}
 		if got := p.tallyPlacement([]writeSlot{slot}, writeQuorums{}); got.acks != 1 || got.durable != tc.durable {
@@ -67,7 +67,7 @@ func TestSlotWithTwoHintsIsDurableIfAStoredHintIsSynced(t *testing.T) {
 func TestEveryWriteLevelAppliesToTheNextOwners(t *testing.T) {
 	for level, o := range map[string]Options{"W": {W: 3}, "DW": {DW: 3}, "PW": {PW: 3}, "node_confirms": {NodeConfirms: 3}} {
 		runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {
-			stays, _, joins := startReplacement(t, c)
+			stays, leaves, joins := startReplacement(t, c)
 			c.takeDown(joins)
 			o.N = 3
 			o.Timeout = time.Second
@@ -79,8 +79,8 @@ func TestEveryWriteLevelAppliesToTheNextOwners(t *testing.T) {
 			_, err = stays[0].put("sloppy", o)
 			if level == "PW" {
 				wantUnsatisfied(t, err, level, 2, 3)
-			} else if err != nil || stays[0].hint(joins, testKey).Missing() {
-				t.Errorf("%s: a local hint must replace the next owner; the error is %v", level, err)
+			} else if err != nil || leaves.hint(joins, testKey).Missing() {
+				t.Errorf("%s: a hint must replace the next owner; the error is %v", level, err)
 			}
 		})
 	}

@@ -40,6 +40,7 @@ type putCore struct {
 	localDone        bool          // the local store has committed or failed the write
 	missedDeferred   bool          // a report to Config.Missed is waiting for localDone
 	pending          int           // number of replica calls in flight
+	ownNextHints     int           // number of next hints that this node stores although it has voted; see takeHolder
 	followUpDeadline time.Duration // when background replication stops
 	respondBy        time.Duration // the deadline, or an earlier time once the votes are decisive
 	responded        bool
@@ -78,7 +79,7 @@ func (p *putCore) start(now time.Duration) (wakeAt time.Duration) {
 	}
 	// An owner can become unresponsive hintAfter after the object is sent. Set the timer for that
 	// time now, because onDotAssigned normally does not set it.
-	if len(p.route.allFallbacks()) > 0 || p.mayHintLocally() {
+	if len(p.route.allFallbacks()) > 0 || p.mayHintNextOwners() {
 		return now + p.hintAfter
 	}
 	return p.deadline
@@ -132,10 +133,10 @@ func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now ti
 	s := putStep{}
 	s.late = p.responded
 	p.pending--
-	if call.local {
-		p.slots[call.slot].recordLocalHintReply(w)
+	if call.isNextHint {
+		p.slots[call.slot].recordNextHintReply(w)
 	} else {
-		p.slots[call.slot].recordReply(call.hint, w)
+		p.slots[call.slot].recordReply(call, w)
 	}
 	needsFallback := w.Err != nil // a fallback node may have to take the write
 	if needsFallback {
@@ -148,7 +149,7 @@ func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now ti
 		needsFallback = needsFallback || p.missedDeferred
 	}
 	calls := buf
-	if needsFallback {
+	if needsFallback || p.mayHintNextOwners() {
 		calls = p.replaceFailedReplicas(buf, now)
 	}
 	calls = p.askOutvotedOwners(calls, now)
@@ -214,6 +215,9 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 // owner has shown signs of life meanwhile.
 func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool, err error) {
 	short, result := p.countVotes(p.slots)
+	if p.mayHintNextOwners() && p.countCurrentVotes() == quorumPending {
+		result = quorumPending // Next hints are sent only after the current owners have voted.
+	}
 	switch result {
 	case quorumMet:
 		due := p.outvotedAcksDue(now)
@@ -266,9 +270,9 @@ func (p *putCore) nextWakeTime(now time.Duration) (at time.Duration) {
 		return at
 	}
 	// Wake up for an unresponsive member only if the put can then use a fallback node, an
-	// overloaded owner that it skipped, a local hint, or an owner that is down and was not
+	// overloaded owner that it skipped, a next hint, or an owner that is down and was not
 	// contacted.
-	hasAlternative := !p.responded && p.hasSkippedOwners() || p.mayHintLocally()
+	hasAlternative := !p.responded && p.hasSkippedOwners() || p.mayHintNextOwners()
 	for i := range p.slots {
 		s := &p.slots[i]
 		_, hasFallback := p.nextFallback(i)

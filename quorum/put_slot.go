@@ -35,10 +35,12 @@ type writeSlot struct {
 	lastSentAt     time.Duration // when the latest call for this slot was sent
 	askAgainAt     time.Duration // the earliest time for the next call of askOutvotedOwners to the owner
 	lastMember     int           // the member to which that call was sent
+	hintHolder     int           // the first fallback node that has stored the hint, if hinted is set
 	fallbacksUsed  int16         // one more than the index in route.allFallbacks of the slot's latest fallback node
 	pendingHints   int16         // number of hints that have had no reply yet
 	primary        ackState      // state of the write to the owner
-	localHint      ackState      // state of the local hint; see hintLocally
+	nextHint       ackState      // state of the hint from hintNextOwners
+	holdsNextHint  bool          // the node that has filled this slot has been sent a next hint for another slot
 	hinted         bool          // a fallback node has stored the hint
 	down           bool          // the owner is down, so the put does not wait for it
 	wasUnreachable bool          // the latest failed call to the owner has had no reply
@@ -52,10 +54,13 @@ type writeSlot struct {
 // isUnfilled reports whether neither the owner nor a fallback node has acknowledged the write.
 func (s *writeSlot) isUnfilled() bool { return s.primary != ackReceived && !s.hinted }
 
-// recordReply records the reply of the owner, or of a fallback node if hint is set.
-func (s *writeSlot) recordReply(hint bool, w WriteReply) {
+// recordReply records the reply of the owner, or of a fallback node if the call has a hint.
+func (s *writeSlot) recordReply(call putCall, w WriteReply) {
 	switch {
-	case hint:
+	case call.hint:
+		if !s.hinted {
+			s.hintHolder = call.member
+		}
 		s.pendingHints--
 		s.hinted = s.hinted || w.Err == nil
 		s.hintDurable = s.hintDurable || w.Err == nil && w.Durable
@@ -77,7 +82,7 @@ func (s *writeSlot) recordReply(hint bool, w WriteReply) {
 type putCall struct {
 	slot, member int
 	hint         bool
-	local        bool          // a local hint for the other placement; see hintLocally
+	isNextHint   bool          // the hint counts only among the next owners; see hintNextOwners
 	at           time.Duration // when the core created the call
 }
 
@@ -102,7 +107,7 @@ func (p *putCore) countVotes(slots []writeSlot) (short shortfall, result outcome
 	var otherSlots []writeSlot
 	for i := range slots {
 		if slices.Contains(other.owners, slots[i].owner) {
-			otherSlots = append(otherSlots, slots[i].withLocalHint())
+			otherSlots = append(otherSlots, p.inOtherPlacement(slots[i]))
 		}
 	}
 	short, otherResult := p.countPlacement(otherSlots, other.quorums, otherGroups)
@@ -134,7 +139,7 @@ func (p *putCore) voteOf(slots []writeSlot, owner int, need writeQuorums) outcom
 // hasVotesInFlight reports whether a slot that counts towards a quorum has a call in flight.
 func (p *putCore) hasVotesInFlight() bool {
 	for i, s := range p.slots {
-		if p.route.hasVote(i) && (s.primary == ackPending || s.pendingHints > 0 || s.localHint == ackPending) {
+		if p.route.hasVote(i) && (s.primary == ackPending || s.pendingHints > 0 || s.nextHint == ackPending) {
 			return true
 		}
 	}
@@ -242,7 +247,7 @@ func (p *putCore) sendToOwners(calls []putCall, now time.Duration) []putCall {
 // sendToFallbacks appends a hint for each unfilled slot whose owner or latest fallback node has
 // failed, is down or is unresponsive. If no fallback node is left, it contacts an owner that was
 // left out because it is down, or reports a failed owner to Config.Missed. Finally it adds the
-// calls of sendToSkippedOwners and hintLocally.
+// calls of sendToSkippedOwners and hintNextOwners.
 //
 // For example, n1 coordinates, the other owners are n2 and n3, and the fallback nodes are n4 and
 // n5:
@@ -285,7 +290,7 @@ func (p *putCore) sendToFallbacks(calls []putCall, now time.Duration) []putCall 
 			calls = append(calls, putCall{slot: i, member: noMember})
 		}
 	}
-	return p.hintLocally(p.sendToSkippedOwners(calls, now), now)
+	return p.hintNextOwners(p.sendToSkippedOwners(calls, now), now)
 }
 
 // sendToSkippedOwners appends calls to the overloaded owners that sendToOwners skipped, as far as

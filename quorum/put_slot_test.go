@@ -28,7 +28,7 @@ func TestDurableFollowsNodeThatFillsSlot(t *testing.T) {
 			if a.fails {
 				w = WriteReply{Err: &RefusedError{Reason: Failed}}
 			}
-			p.slots[0].recordReply(a.hint, w)
+			p.slots[0].recordReply(putCall{hint: a.hint}, w)
 		}
 		test.want.N = 1
 		tally := p.tallyPlacement(p.slots, p.quorums)

@@ -72,7 +72,7 @@ func (c *Coordinator) routeFor(key ring.Key, n int) (route, error) {
 	if placement := view.Ring.Also(); placement != nil {
 		r.other = &otherPlacement{owners: placement.Owners(partition, n), allOwners: view.Ring.Owners(partition, n)}
 		// While the next owners receive their data, the current owners keep all their fallback
-		// nodes; see put_local_hint.go. After that stage a hint counts in both placements, so a
+		// nodes; see put_next_hint.go. After that stage a hint counts in both placements, so a
 		// fallback node must not be an owner in either.
 		if r.other.isNext = view.Ring.Stage() == ring.StageCopying; !r.other.isNext {
 			r.fallbacks = slices.DeleteFunc(slices.Clone(r.fallbacks), func(m int) bool {
@@ -134,7 +134,7 @@ func (r *route) writeOwners() []int {
 }
 
 // mayUseFallback reports whether a fallback node may store a hint for the given index into
-// writeOwners. Next owners that are still receiving their data get local hints instead.
+// writeOwners. Next owners that are still receiving their data get next hints instead.
 func (r *route) mayUseFallback(slot int) bool {
 	return slot < len(r.owners) || r.zones != nil && slot < r.zones.readOwners || !r.other.isNext
 }

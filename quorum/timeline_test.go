@@ -14,6 +14,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -145,7 +146,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 		switch name {
 		case "members":
 			members = int(parseLevel(t, v))
-		case "down", "idle", "overloaded", "unresponsive", "removed", "copying", "switching", "fallbacks":
+		case "down", "idle", "overloaded", "unresponsive", "removed", "joining", "copying", "switching", "fallbacks":
 			for _, m := range strings.Split(v, ",") {
 				lists[name] = append(lists[name], int(parseLevel(t, m)))
 			}
@@ -162,7 +163,13 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 	o := parseScenario(t, strings.Join(append([]string{words[0]}, rest...), " ")).options
 	o.Sloppy, o.Timeout = lists["strict"] == nil, 3*time.Second
 	members = max(members, o.N)
-	view := &View{View: cluster.View{Self: self, Ring: newRing(t, members, o.N, lists["removed"]...)}}
+	doc := newRing(t, members, o.N, lists["removed"]...).Document()
+	for _, m := range lists["joining"] {
+		doc.Members[m].Status = ring.StatusJoining
+	}
+	r, err := ring.New(doc)
+	mustSucceed(t, err)
+	view := &View{View: cluster.View{Self: self, Ring: r}}
 	at := route{view: view}
 	var peers []*peer
 	for m := range members {

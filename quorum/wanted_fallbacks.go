@@ -177,7 +177,7 @@ func (p *putOp) prefersOwners() bool {
 // whose place hints have voted. Readers may use either placement of a membership change, or only one
 // zone, so each of those quorums counts by itself.
 func (p *putCore) outvotedAcksDue(now time.Duration) time.Duration {
-	hasHint := func(s writeSlot) bool { return s.withLocalHint().hinted }
+	hasHint := func(s writeSlot) bool { return s.hinted || s.nextHint == ackReceived }
 	if !p.prefersOwners || !slices.ContainsFunc(p.slots, hasHint) {
 		return 0
 	}

@@ -73,14 +73,25 @@ func (s *Service) UnreadableZones(bucket string) []string {
 	if bucket != "" {
 		nVals = []int{v.N(bucket)}
 	}
+
 	zones := map[string]bool{}
+	addUnreadable := func(ownersByZone map[string][]int) {
+		for zone, owners := range ownersByZone {
+			// With a single owner in the zone, such a request is like one with w=1.
+			if count := len(owners); count > 1 && len(slices.DeleteFunc(owners, v.Usable)) > count/2 {
+				zones[zone] = true
+			}
+		}
+	}
+
 	for _, n := range nVals {
 		for p := range v.Ring.Partitions() {
-			for zone, owners := range coverage.ByZone(v.Ring, v.Ring.ReadOwners(uint16(p), n), v.Ring.Stage() == ring.StageSwitching) {
-				// With a single owner in the zone, such a request is like one with w=1.
-				if count := len(owners); count > 1 && len(slices.DeleteFunc(owners, v.Usable)) > count/2 {
-					zones[zone] = true
-				}
+			isSwitching := v.Ring.Stage() == ring.StageSwitching
+			addUnreadable(coverage.ByZone(v.Ring, v.Ring.ReadOwners(uint16(p), n), isSwitching))
+
+			// A zone that has not switched yet still counts its former owners.
+			if isSwitching {
+				addUnreadable(coverage.ByZone(v.Ring, v.Ring.Also().Owners(uint16(p), n), false))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ type Reading struct {
 	Ring           *ring.Ring
 	Zone           string   // the zone of a local read, or ""
 	Owners         []int    // the result of Ring.ReadOwners
+	FormerOwners   []int    // the owners before the change, in StageSwitching only
 	Read           []int    // the owners whose records are in the result
 	Unreachable    []int    // the members that have not reported their hints
 	UnreadHintsFor []string // the UUIDs of the current or former owners for which reported hints are unread
@@ -53,7 +54,8 @@ func (r Reading) MayMissWrites(bucket props.Properties) bool {
 	case bucket.W == props.EachMajority && bucket.EffectiveRW() == props.EachMajority:
 		return inEveryZone
 	case bucket.PerZone:
-		return inAnyZone
+		// The writes of a joining or retiring zone count the other zones as a whole.
+		return inAnyZone || r.hasZoneWithoutOwners() && r.hasUnreadQuorum(bucket, "")
 	case inAnyZone && (bucket.HasLocalWrites() || bucket.WasPerZone):
 		return true
 	}
@@ -66,6 +68,18 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	members := r.Ring.Members()
 	owners := InZone(r.Ring, r.Owners, zone)
 	neededNodes, neededOwners := bucket.SmallestWriteQuorum(len(owners))
+
+	// If the change raises the quorum, one node may store the hints for all further owners until the change ends.
+	if len(r.FormerOwners) > 0 && bucket.SloppyQuorum {
+		formerNodes, _ := bucket.SmallestWriteQuorum(r.countFormerOwners(bucket))
+		neededNodes = min(neededNodes, formerNodes)
+	}
+
+	// An owner in another zone may store a hint in place of the vote that it had before the change.
+	voters := r.Owners
+	if len(r.FormerOwners) > 0 {
+		voters = slices.Clone(owners)
+	}
 
 	unread := slices.DeleteFunc(owners, func(m int) bool { return slices.Contains(r.Read, m) })
 	if len(unread) < neededOwners {
@@ -91,8 +105,8 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	}
 
 	for _, m := range r.Unreachable {
-		isInScope := zone == "" || ZoneOf(r.Ring, m) == zone || r.isInRetiringZone(m)
-		isFallback := !slices.Contains(r.Owners, m) && members[m].Status != ring.StatusJoining
+		isInScope := zone == "" || ZoneOf(r.Ring, m) == zone
+		isFallback := !slices.Contains(voters, m) && members[m].Status != ring.StatusJoining
 		if isInScope && isFallback {
 			unread = append(unread, m)
 		}
@@ -103,9 +117,24 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	return canReturn && len(unread)+hintedSlots >= neededNodes
 }
 
-// isInRetiringZone reports whether a read of all zones needs a member whose zone may just have lost its
-// owners. That zone could acknowledge a write alone, by storing hints for the next owners.
-func (r Reading) isInRetiringZone(member int) bool {
-	isClusterReadInChange := r.Zone == "" && r.Ring.Also() != nil
-	return isClusterReadInChange && len(InZone(r.Ring, r.Owners, ZoneOf(r.Ring, member))) == 0
+// countFormerOwners returns the lowest number of owners among which a write had its quorum before the change.
+func (r Reading) countFormerOwners(bucket props.Properties) int {
+	count := len(r.FormerOwners)
+
+	if r.Ring.Also().Replication().PerZone || bucket.HasLocalWrites() {
+		for _, owners := range ByZone(r.Ring, r.FormerOwners, false) {
+			count = min(count, len(owners))
+		}
+	}
+	return count
+}
+
+// hasZoneWithoutOwners reports whether a whole zone has not joined yet, or has already retired.
+func (r Reading) hasZoneWithoutOwners() bool {
+	for i, m := range r.Ring.Members() {
+		if m.Status != ring.StatusMember && len(InZone(r.Ring, r.Owners, ZoneOf(r.Ring, i))) == 0 {
+			return true
+		}
+	}
+	return false
 }

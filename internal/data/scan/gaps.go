@@ -7,6 +7,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
+	"cartwheel/ring"
 )
 
 // This file keeps the law of the package. Every stream and every fetch starts with checkGaps, and so
@@ -82,6 +83,10 @@ func (r *run) findGap(p uint16, set readSet, nVal int) (gap coverage.Cover, hasG
 	}
 
 	reading.Owners = r.view.Ring.ReadOwners(p, nVal)
+	if r.view.Ring.Stage() == ring.StageSwitching {
+		reading.FormerOwners = r.view.Ring.Also().Owners(p, nVal)
+	}
+
 	mayMissWrites := func(bucket props.Properties) bool { return bucket.NVal == nVal && reading.MayMissWrites(bucket) }
 	if !slices.ContainsFunc(r.buckets(), mayMissWrites) {
 		return coverage.Cover{}, false

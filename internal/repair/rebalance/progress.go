@@ -61,7 +61,7 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 		report.WaitReason = err.Error()
 		return report
 	}
-	report.Drained, report.JoinerHints = true, r.countHintsForJoiners(v.Ring)
+	report.Drained, report.JoinerHints = true, r.countAwaitedHints(v.Ring)
 	partitionsLeft := 0
 	if allDrained {
 		partitionsLeft = r.cfg.AntiEntropy.PartitionsToCopy(version)
@@ -121,17 +121,10 @@ func (r *Reporter) flushIfDrained(version uint64) error {
 	return nil
 }
 
-// countHintsForJoiners counts the local hints for joining members that have not been force-removed. If N rises, or its scope or a
-// member's zone changes, it counts the hints for the other members too, because later reads look for hints in other places.
-func (r *Reporter) countHintsForJoiners(current *ring.Ring) (count int64) {
-	members := current.Members()
-	doc := current.Document()
-	before, after := doc.CurrentReplication(), doc.FinalReplication()
-	// A lower N must not wait, because a full member accepts its hints only after the change has freed space.
-	countsAll := after.N > before.N || after.PerZone != before.PerZone
-	countsAll = countsAll || slices.ContainsFunc(members, func(m ring.Member) bool { return m.Next != ring.Place{} && m.Next.Zone != m.Zone })
+// countAwaitedHints counts the hints on this node that the change must deliver before it ends.
+func (r *Reporter) countAwaitedHints(current *ring.Ring) (count int64) {
 	for _, h := range r.cfg.Store.Hints() {
-		if i, isMember := current.Index(h.Owner); isMember && (countsAll || members[i].Status == ring.StatusJoining) && !members[i].Dead {
+		if i, isMember := current.Index(h.Owner); isMember && current.AwaitsHintsFor(i) {
 			count += h.Count
 		}
 	}
