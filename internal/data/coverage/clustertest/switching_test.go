@@ -95,7 +95,7 @@ func TestScansNeedARetiringZone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := env.StartCluster(6, test.configure, func(c *node.Config) {
-					c.Partitions = 1
+					c.Partitions = 32
 					c.Zone = map[bool]string{true: "east", false: "west"}[c.Name <= "n2"]
 				})
 				env.AwaitInSync(nodes)
