@@ -48,6 +48,7 @@ func (r *route) dryRunWrite(o *Options, up func(member int) bool) (v DryRun, err
 			v.Asked = append(v.Asked, owner)
 		case o.Sloppy && next >= 0 && p.route.mayUseFallback(len(p.slots)):
 			s.hinted, s.hintHolder = true, fallbacks[next]
+			s.fallbacksUsed = int16(slices.Index(p.route.allFallbacks(), s.hintHolder) + 1)
 			v.StandIns = append(v.StandIns, fallbacks[next])
 		}
 		p.slots = append(p.slots, s)

@@ -201,8 +201,8 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 	switch s.finished = p.responded && p.pending == 0; {
 	case s.finished:
 		s.wakeAt = stopTimer
-	case fromTimer || hasCalls:
-		// Set the timer only in these cases. A reply that causes no new call makes nothing due
+	case fromTimer || hasCalls || p.lacksOnlyNextOwners():
+		// Set the timer only in these cases. Any other reply that causes no new call makes nothing due
 		// earlier, so the old timer causes at most a needless wake-up.
 		s.wakeAt = p.nextWakeTime(now)
 	}

@@ -16,8 +16,8 @@ import (
 // Each next hint goes to another node that has voted only among the current owners, which is n3 here.
 // If n2 stored it instead, a list after the switch would miss the write as soon as n2 alone was down.
 //
-// Those nodes are too few only if the change raises the quorum. This node then stores the remaining
-// hints itself, provided that the change does not end before their delivery.
+// Those nodes are too few if the change raises the quorum. This node then stores the remaining hints
+// itself, provided that the change does not end before their delivery. The last resort is a fallback node.
 
 // mayHintNextOwners reports whether a next hint could still help the write reach its quorums. It cannot
 // help with LevelEachQuorum, which needs its copies in the owners' zones.
@@ -32,9 +32,14 @@ func (p *putCore) countCurrentVotes() outcome {
 	return tally.outcome()
 }
 
+// lacksOnlyNextOwners reports whether a put that may hint next owners has met its quorums among the current owners.
+func (p *putCore) lacksOnlyNextOwners() bool {
+	return p.mayHintNextOwners() && p.countCurrentVotes() == quorumMet
+}
+
 // hintNextOwners appends as many next hints as the write needs, and marks them as pending.
 func (p *putCore) hintNextOwners(calls []putCall, now time.Duration) []putCall {
-	if !p.mayHintNextOwners() || p.countCurrentVotes() != quorumMet {
+	if !p.lacksOnlyNextOwners() {
 		return calls
 	}
 
@@ -90,12 +95,27 @@ func (p *putCore) takeHolder(slot int) (holder int, hasHolder bool) {
 	view, owner := p.route.view, p.slots[slot].owner
 	isQuorumRaised := p.ownNextHints < p.route.other.quorums.copies()-p.quorums.copies()
 	hasFailedLocally := owner == view.Self || slot == p.localSlot
-	if !isQuorumRaised || hasFailedLocally || !view.Ring.AwaitsHintsFor(owner) {
-		return noMember, false
+	if isQuorumRaised && !hasFailedLocally && view.Ring.AwaitsHintsFor(owner) {
+		p.ownNextHints++
+		return view.Self, true
 	}
+	return p.takeFallbackHolder(slot)
+}
 
-	p.ownNextHints++
-	return view.Self, true
+// takeFallbackHolder returns an unused fallback node that responds, and has no vote of its own.
+func (p *putCore) takeFallbackHolder(slot int) (holder int, hasHolder bool) {
+	for {
+		next, isLeft := p.nextUnusedFallback(slot)
+		if !isLeft {
+			return noMember, false
+		}
+		p.slots[slot].fallbacksUsed = int16(next + 1)
+
+		holder = p.route.allFallbacks()[next]
+		if !p.isNextOwner(holder) && !p.route.isFailing(holder) {
+			return holder, true
+		}
+	}
 }
 
 func (p *putCore) isNextOwner(member int) bool {

@@ -149,6 +149,11 @@ func (p *putCore) hasVotesInFlight() bool {
 // nextFallback returns the index in route.allFallbacks of the next fallback node for a slot, if there is one. That is another
 // node that is up and that no slot has used, because each fallback node fills at most one slot.
 func (p *putCore) nextFallback(slot int) (next int, ok bool) {
+	next, ok = p.nextUnusedFallback(slot)
+	return next, ok && p.route.mayUseFallback(slot)
+}
+
+func (p *putCore) nextUnusedFallback(slot int) (next int, ok bool) {
 	route, owner := &p.route, p.slots[slot].owner
 	for i := range p.slots {
 		if s := &p.slots[i]; route.sharesFallbacks(s.owner, owner) {
@@ -158,7 +163,7 @@ func (p *putCore) nextFallback(slot int) (next int, ok bool) {
 	i := slices.IndexFunc(route.allFallbacks()[next:], func(m int) bool {
 		return m != route.view.Self && route.isUp(m) && route.sharesFallbacks(m, owner)
 	})
-	return next + i, i >= 0 && route.mayUseFallback(slot)
+	return next + i, i >= 0
 }
 
 // tallyPlacement tallies the slots of one placement. All slots are open until the dot is assigned.
