@@ -119,7 +119,7 @@ func (p *putCore) takeFallbackHolder(slot int) (holder int, hasHolder bool) {
 }
 
 func (p *putCore) isNextOwner(member int) bool {
-	return p.route.other.isNext && slices.Contains(p.route.other.owners, member)
+	return slices.Contains(p.route.other.owners, member)
 }
 
 // hasHintOnNextOwner reports whether the slot's fallback node has a vote of its own among the next owners.

@@ -70,7 +70,7 @@ func (r Reading) hasUnreadQuorum(bucket props.Properties, zone string) bool {
 	neededNodes, neededOwners := bucket.SmallestWriteQuorum(len(owners))
 
 	// If the change raises the quorum, one node may store the hints for all further owners until the change ends.
-	if len(r.FormerOwners) > 0 && bucket.SloppyQuorum {
+	if len(r.FormerOwners) > 0 {
 		formerNodes, _ := bucket.SmallestWriteQuorum(r.countFormerOwners(bucket))
 		neededNodes = min(neededNodes, formerNodes)
 	}

@@ -163,6 +163,18 @@ func TestOwnerInAnotherZoneMayStoreAHint(t *testing.T) {
 	}
 }
 
+// The bucket's writes no longer count zones, but did so before the switch.
+func TestFormerQuorumsCountZones(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 1, N: 3, Tokens: 1, Stage: ring.StageSwitching}
+	d.Replication, d.NextReplication = ring.Replication{N: 3, PerZone: true}, ring.Replication{N: 6}
+	owners := []int{0, 1, 2, 3, 4, 5}
+
+	reading := Reading{Ring: withZones(t, d, "aaabbb", ""), Owners: owners, FormerOwners: owners, Read: []int{1, 2, 4, 5}, Unreachable: []int{0, 3}}
+	if !reading.MayMissWrites(props.Properties{NVal: 6, W: props.Majority, RW: props.Majority, DWFollowsW: true, SloppyQuorum: true}) {
+		t.Error("the list assumes a majority of all six owners")
+	}
+}
+
 // withZones returns the ring that has a member for each letter of zones.
 func withZones(t *testing.T, d ring.Document, zones string, statusOfC ring.Status) *ring.Ring {
 	for m, zone := range zones {
