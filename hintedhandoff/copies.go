@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
+	"cartwheel/ring"
 )
 
 // A hint is deleted only when W owners have its write, because the write's other copies may be gone:
@@ -16,6 +18,7 @@ import (
 //  2. n1 loses its disk, and recovers from n2 and n3, which both lack the write.
 //  3. n2 gets the hint. The cluster looks healthy, but one more disk failure would lose the write without a report.
 //
+// During a membership change, W of the next owners must have it, because they may already have copied the partition.
 // The other owners usually have the write, so an owner gets the object only after it has said that it lacks the write.
 
 // copyPlan describes the copies that a hint needs in addition to the copy on its owner.
@@ -26,22 +29,20 @@ type copyPlan struct {
 	err     error // the last failure of an owner that was asked
 }
 
-// planCopies returns the plan for a hint that is delivered to the member owner. w is [Config.W].
-func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name string, owners int) int) copyPlan {
-	// A next owner does not count, because the membership change can still be cancelled.
-	isNextOwner := func(member int) bool { return v.Ring.Gains(member, item.Partition, item.N) }
-	if isNextOwner(owner) {
+// planCopies returns the plan for a hint that is delivered to the member owner. w is [Config.W]. The plan covers the
+// owners that serve reads or, if isForCopying is set, the next owners of StageCopying.
+func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name string, owners int) int, isForCopying bool) copyPlan {
+	if v.Ring.Gains(owner, item.Partition, item.N) {
 		return copyPlan{} // The write has met its quorums among the current owners without this hint.
 	}
 
-	members := v.Ring.Members()
-	countsOneZone := v.HasLocalWrites(item.Name, item.N)
+	owners := findCountedOwners(v, owner, item, isForCopying)
 
 	var plan copyPlan
-	for _, member := range v.Ring.Holders(item.Partition, item.N) {
-		isInOtherZone := members[member].Zone != members[owner].Zone
+	for _, member := range owners {
 		switch {
-		case member == owner, isNextOwner(member), countsOneZone && isInOtherZone:
+		case member == owner:
+			plan.missing--
 		case v.Usable(member):
 			plan.up = append(plan.up, member)
 		default:
@@ -50,9 +51,29 @@ func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name strin
 	}
 	slices.SortStableFunc(plan.up, func(a, b int) int { return cmp.Compare(v.RoundTripTo(a), v.RoundTripTo(b)) })
 
-	owners := 1 + len(plan.up) + len(plan.down)
-	plan.missing = w(item.Name, owners) - 1
+	plan.missing += min(w(item.Name, len(owners)), len(owners))
 	return plan
+}
+
+// findCountedOwners returns the live owners among which planCopies needs W. For a local write, those are in the zone of
+// the hint's owner, unless that zone has none.
+func findCountedOwners(v *cluster.View, owner int, item cluster.Item, isForCopying bool) []int {
+	members := v.Ring.Members()
+	owners := v.Ring.ReadOwners(item.Partition, item.N)
+	countsOneZone := v.HasLocalWrites(item.Name, item.N)
+
+	if isForCopying {
+		owners = v.Ring.Also().Owners(item.Partition, item.N)
+		countsOneZone = countsOneZone && v.Ring.Also().Replication().PerZone == v.Ring.Replication().PerZone
+	}
+	owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return members[m].Dead })
+
+	isNext := isForCopying || v.Ring.Stage() == ring.StageSwitching
+	zone := coverage.MemberZone(members[owner], isNext)
+	if inZone := coverage.ByZone(v.Ring, owners, isNext)[zone]; countsOneZone && len(inZone) > 0 {
+		return inZone
+	}
+	return owners
 }
 
 // takeNextOwners returns the owners to ask next, and removes them from the plan.
@@ -65,6 +86,13 @@ func (plan *copyPlan) takeNextOwners() []int {
 
 // completeCopies brings each hint that its owner has acknowledged to W owners, or else marks the hint to be kept.
 func (p *pass) completeCopies(ctx context.Context, view *cluster.View, c *delivery) {
+	p.completePlacement(ctx, view, c, false)
+	if view.Ring.Stage() == ring.StageCopying {
+		p.completePlacement(ctx, view, c, true)
+	}
+}
+
+func (p *pass) completePlacement(ctx context.Context, view *cluster.View, c *delivery, isForCopying bool) {
 	plans := make([]copyPlan, len(c.hints))
 	for i, item := range c.items {
 		isAcknowledged := c.hints[i].Err == nil && c.acksNeeded[i] == 0
@@ -74,7 +102,7 @@ func (p *pass) completeCopies(ctx context.Context, view *cluster.View, c *delive
 
 		// Any other hint has gone to all owners.
 		if owner, isOwner := currentOwner(view, p.o.uuid, item.Partition, item.N); isOwner {
-			plans[i] = planCopies(view, owner, item, p.h.cfg.W)
+			plans[i] = planCopies(view, owner, item, p.h.cfg.W, isForCopying)
 		}
 	}
 

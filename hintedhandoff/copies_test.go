@@ -21,24 +21,43 @@ func TestPlanOfCopies(t *testing.T) {
 		d.Stage, d.Members[0].Status, d.Members[3].Status = ring.StageCopying, ring.StatusLeaving, ring.StatusJoining
 	}
 
+	retireEast := func(d *ring.Document) {
+		d.Stage, d.Members[0].Status, d.Members[1].Status = ring.StageCopying, ring.StatusLeaving, ring.StatusLeaving
+	}
+	switched := func(d *ring.Document) { retireEast(d); d.Stage = ring.StageSwitching }
+	moveN3 := func(d *ring.Document) {
+		d.Stage, d.Members[2].Next = ring.StageCopying, ring.Place{Zone: "east", Weight: 1}
+	}
+	toTotalN := func(d *ring.Document) {
+		d.Stage, d.Replication, d.NextReplication = ring.StageCopying, ring.Replication{N: 2, PerZone: true}, ring.Replication{N: 4}
+	}
+
 	// The members 0 and 1 are in one zone, and 2 and 3 in another. A higher index is nearer.
 	for name, c := range map[string]struct {
-		change   func(*ring.Document)
-		owner    int
-		w        func(string, int) int
-		isLocal  bool
-		down     []int
-		missing  int
-		wantUp   []int
-		wantDown []int
+		change       func(*ring.Document)
+		owner        int
+		w            func(string, int) int
+		isLocal      bool
+		isForCopying bool
+		down         []int
+		missing      int
+		wantUp       []int
+		wantDown     []int
 	}{
-		"majority":            {w: majority, missing: 2, wantUp: []int{3, 2, 1}},
-		"w=1":                 {w: one, missing: 0, wantUp: []int{3, 2, 1}},
-		"an owner is down":    {w: all, down: []int{2}, missing: 3, wantUp: []int{3, 1}, wantDown: []int{2}},
-		"local writes":        {w: majority, isLocal: true, down: []int{2}, missing: 1, wantUp: []int{1}},
-		"force-removed owner": {change: func(d *ring.Document) { replaceN1(d); d.Members[2].Dead = true }, w: all, missing: 1, wantUp: []int{1}},
-		"beside a next owner": {change: replaceN1, w: all, missing: 2, wantUp: []int{2, 1}},
-		"for a next owner":    {change: replaceN1, owner: 3, w: all},
+		"majority":               {w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"w=1":                    {w: one, missing: 0, wantUp: []int{3, 2, 1}},
+		"an owner is down":       {w: all, down: []int{2}, missing: 3, wantUp: []int{3, 1}, wantDown: []int{2}},
+		"local writes":           {w: majority, isLocal: true, down: []int{2}, missing: 1, wantUp: []int{1}},
+		"force-removed owner":    {change: func(d *ring.Document) { replaceN1(d); d.Members[2].Dead = true }, w: all, missing: 1, wantUp: []int{1}},
+		"beside a next owner":    {change: replaceN1, w: all, missing: 2, wantUp: []int{2, 1}},
+		"for a next owner":       {change: replaceN1, owner: 3, w: all},
+		"next owners":            {change: replaceN1, isForCopying: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"one of the next owners": {change: replaceN1, isForCopying: true, owner: 1, w: majority, missing: 1, wantUp: []int{3, 2}},
+		"retiring zone":          {change: retireEast, isForCopying: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
+		"switched zone":          {change: switched, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
+		"before a move":          {change: moveN3, isLocal: true, w: all, missing: 1, wantUp: []int{1}},
+		"after a move":           {change: moveN3, isForCopying: true, isLocal: true, w: all, missing: 2, wantUp: []int{2, 1}},
+		"next total N":           {change: toTotalN, isForCopying: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
 	} {
 		d := documentOf(1, 4, "n1", "n2", "n3", "n4")
 		for i := range d.Members {
@@ -59,7 +78,7 @@ func TestPlanOfCopies(t *testing.T) {
 			LocalNVals:    []int{d.N},
 			IsLocalBucket: func(string) bool { return c.isLocal },
 		}
-		plan := planCopies(view, c.owner, cluster.Item{Name: nameOf(0), N: d.N}, c.w)
+		plan := planCopies(view, c.owner, cluster.Item{Name: nameOf(0), N: d.N}, c.w, c.isForCopying)
 		if plan.missing != c.missing || !slices.Equal(plan.up, c.wantUp) || !slices.Equal(plan.down, c.wantDown) {
 			t.Errorf("%s: the plan is %+v", name, plan)
 		}
@@ -115,6 +134,25 @@ func TestHintWaitsForWOwners(t *testing.T) {
 		w.locked(func() { w.dead["c"] = false })
 		w.awaitDelivery(10 * time.Second)
 		w.wantCopies(name, 2)
+	})
+}
+
+// The next owners may have copied the partition already, and lists after the switch read only them.
+func TestLateHintReachesTheNextOwners(t *testing.T) {
+	withThreeOwners(t, func(t *testing.T, w *fakeCluster, cfg Config, name string) {
+		d := documentOf(2, 3, "a", "b", "c")
+		d.Stage, d.Members[0].Status = ring.StageCopying, ring.StatusLeaving
+		r, err := ring.New(d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.ring = r
+
+		_, stop := startHandoff(t, cfg)
+		defer stop()
+
+		w.awaitDelivery(time.Second)
+		w.wantCopies(name, 3)
 	})
 }
 

@@ -3,6 +3,8 @@ package quorum
 import (
 	"slices"
 	"time"
+
+	"cartwheel/ring"
 )
 
 // During a membership change, a write needs its quorums among both the current and the next owners.
@@ -17,7 +19,8 @@ import (
 // If n2 stored it instead, a list after the switch would miss the write as soon as n2 alone was down.
 //
 // Those nodes are too few if the change raises the quorum. This node then stores the remaining hints
-// itself, provided that the change does not end before their delivery. The last resort is a fallback node.
+// itself, provided that the change does not end before their delivery, or that this node retires with
+// its zone, in which case lists fail without it. The last resort is a fallback node.
 
 // mayHintNextOwners reports whether a next hint could still help the write reach its quorums. It cannot
 // help with LevelEachQuorum, which needs its copies in the owners' zones.
@@ -95,7 +98,8 @@ func (p *putCore) takeHolder(slot int) (holder int, hasHolder bool) {
 	view, owner := p.route.view, p.slots[slot].owner
 	isQuorumRaised := p.ownNextHints < p.route.other.quorums.copies()-p.quorums.copies()
 	hasFailedLocally := owner == view.Self || slot == p.localSlot
-	if isQuorumRaised && !hasFailedLocally && view.Ring.AwaitsHintsFor(owner) {
+	isZoneRetiring := p.route.localZone() != "" && p.route.other.zone == "" && view.Ring.Members()[view.Self].Status == ring.StatusLeaving
+	if isQuorumRaised && !hasFailedLocally && (isZoneRetiring || view.Ring.AwaitsHintsFor(owner)) {
 		p.ownNextHints++
 		return view.Self, true
 	}

@@ -98,3 +98,14 @@ func TestNextOwnersVoteOnDistinctNodes(t *testing.T) {
 		t.Errorf("only %d writes have missed a next owner", hinted)
 	}
 }
+
+// Two nodes of the zone a vote among its three owners, but the four next owners need three votes.
+func TestRetiringZoneWritesWithoutTheNextOwners(t *testing.T) {
+	runTwoZones(t, func(t *testing.T, c *testCluster, a, b []*testNode) {
+		c.startLeaving(a...)
+		c.takeDown(slices.Concat(a[2:], b)...)
+
+		_, err := a[0].put("v", zoneOptions(LevelLocalQuorum))
+		mustSucceed(t, err)
+	})
+}

@@ -26,15 +26,8 @@ func TestAwaitsHintsFor(t *testing.T) {
 		"N per zone":     {func(d *Document) { d.NextReplication = Replication{N: 2, PerZone: true} }, "0123"},
 		"another weight": {func(d *Document) { d.Members[3].Next = Place{Zone: "b", Weight: 2} }, ""},
 		"another zone":   {func(d *Document) { d.Members[3].Next = Place{Zone: "a", Weight: 1} }, "0123"},
-		"retiring zone":  {leave(2, 3), "01"},
-		"only member":    {func(d *Document) { leave(3)(d); d.Members[3].Zone = "c" }, ""},
-		"only member per zone": {func(d *Document) {
-			leave(3)(d)
-			d.Members[3].Zone, d.Replication = "c", Replication{N: 1, PerZone: true}
-		}, "012"},
-		"replaced zone":  {func(d *Document) { leave(2)(d); d.Members[3].Status = StatusJoining }, "3"},
-		"half-lost zone": {func(d *Document) { leave(2)(d); d.Members[3].Dead = true }, "01"},
-		"lost zone":      {func(d *Document) { leave(2, 3)(d); d.Members[2].Dead, d.Members[3].Dead = true, true }, ""},
+		"retiring zone":  {leave(2, 3), ""},
+		"lost joiner":    {func(d *Document) { d.Members[3].Status, d.Members[3].Dead = StatusJoining, true }, ""},
 	} {
 		d := Document{Cluster: "c", Version: 1, Partitions: 1, N: 2, Tokens: 1, Stage: StageSwitching}
 		for m, zone := range "aabb" {

@@ -53,6 +53,8 @@ func (r Reading) MayMissWrites(bucket props.Properties) bool {
 	switch {
 	case bucket.W == props.EachMajority && bucket.EffectiveRW() == props.EachMajority:
 		return inEveryZone
+	case r.lacksRetiringMember(bucket):
+		return true
 	case bucket.PerZone:
 		// The writes of a joining or retiring zone count the other zones as a whole.
 		return inAnyZone || r.hasZoneWithoutOwners() && r.hasUnreadQuorum(bucket, "")
@@ -127,6 +129,20 @@ func (r Reading) countFormerOwners(bucket props.Properties) int {
 		}
 	}
 	return count
+}
+
+// lacksRetiringMember reports whether a member is unreachable whose zone has lost its owners. Until that member has handed
+// over its hints, it may have the only copies of a local write that a list can find.
+func (r Reading) lacksRetiringMember(bucket props.Properties) bool {
+	if !bucket.SloppyQuorum || !bucket.HasLocalWrites() {
+		return false
+	}
+
+	return slices.ContainsFunc(r.Unreachable, func(member int) bool {
+		m := r.Ring.Members()[member]
+		hasSwitched := m.Status == ring.StatusLeft || m.Status == ring.StatusLeaving && len(r.FormerOwners) > 0
+		return hasSwitched && !m.Dead && len(InZone(r.Ring, r.Owners, m.Zone)) == 0
+	})
 }
 
 // hasZoneWithoutOwners reports whether a whole zone has not joined yet, or has already retired.

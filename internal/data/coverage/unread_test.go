@@ -88,7 +88,8 @@ func TestRetiringZoneMayHaveWrites(t *testing.T) {
 		unreachable []int
 		want        bool
 	}{
-		{"", []int{0}, false},
+		{"", []int{0}, true},
+		{"", []int{5}, false},
 		{"", []int{0, 1}, true},
 		{"", []int{0, 5}, true},
 		{"", []int{5, 6}, true},
@@ -127,9 +128,13 @@ func TestMayMissWritesDuringAChange(t *testing.T) {
 		{"raised quorum", ring.StatusMember, []int{0, 1, 2}, zonesAB, "", func(*bucket) {}, [][]int{{0}}, [][]int{{0, 1}, {0, 9}}},
 		{"raised strict quorum", ring.StatusMember, []int{0}, []int{0, 1, 2}, "", func(b *bucket) { b.SloppyQuorum = false }, [][]int{{0}}, nil},
 		{"total N over zones", ring.StatusMember, []int{0, 1, 3}, []int{0, 1, 4}, "", func(*bucket) {}, [][]int{{3}}, nil},
-		{"local quorum of a retiring zone", ring.StatusLeaving, []int{3, 4, 5, 9, 10, 11}, []int{3, 4, 5, 6, 7, 8}, "", local, [][]int{{9}}, [][]int{{9, 10}}},
+		{"local quorum of a retiring zone", ring.StatusLeaving, []int{3, 4, 5, 9, 10, 11}, []int{3, 4, 5, 6, 7, 8}, "", local, [][]int{{3}}, [][]int{{9}}},
+		{"zone that has not retired yet", ring.StatusLeaving, nil, zonesAB, "", local, [][]int{{9}}, nil},
+		{"retired member of a zone with owners", ring.StatusLeft, nil, []int{0, 1, 2, 9, 10}, "", perZone, [][]int{{11}}, nil},
+		{"retired zone without local writes", ring.StatusLeft, nil, zonesAB, "", func(*bucket) {}, [][]int{{9}}, nil},
+		{"retired zone with strict writes", ring.StatusLeft, nil, zonesAB, "", func(b *bucket) { local(b); b.SloppyQuorum = false }, [][]int{{9}}, nil},
 		{"joining zone", ring.StatusJoining, nil, zonesAB, "", perZone, [][]int{{0, 9, 10, 11}}, [][]int{{0, 3}}},
-		{"retired zone", ring.StatusLeft, nil, zonesAB, "", perZone, [][]int{{0}}, [][]int{{0, 3}}},
+		{"retired zone", ring.StatusLeft, nil, zonesAB, "", perZone, [][]int{{0}}, [][]int{{0, 3}, {9}}},
 		{"retired zone, local list", ring.StatusLeft, nil, zonesAB, "a", perZone, [][]int{{0, 3, 9, 10, 11}}, nil},
 	} {
 		d := ring.Document{Cluster: "c", Version: 1, Partitions: 1, N: 3, Tokens: 1}
