@@ -20,7 +20,7 @@
 // [TransferProgress]. docs/design/overload.md#how-a-node-judges-its-peers lists all mechanisms that judge a peer.
 //
 //	request         shell        core
-//	put             put.go       put_core.go, put_slot.go, put_local_hint.go
+//	put             put.go       put_core.go, put_slot.go, put_next_hint.go
 //	forwarded put   forward.go   forward_core.go, forward_select.go
 //	round of a get  get.go       get_core.go, get_slot.go, get_select.go, get_repair.go
 //

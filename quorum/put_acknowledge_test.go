@@ -251,7 +251,7 @@ func TestConsistentKeysAreNeverServedWithQuorums(t *testing.T) {
 }
 
 // An anti-entropy session that started before the local commit would find nothing to repair.
-func TestLocalHintIsNotMistakenForTheLocalCommit(t *testing.T) {
+func TestNextHintIsNotMistakenForTheLocalCommit(t *testing.T) {
 	runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {
 		stays, _, joins := startReplacement(t, c)
 		c.takeDown(joins)

@@ -146,7 +146,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 		switch name {
 		case "members":
 			members = int(parseLevel(t, v))
-		case "down", "idle", "overloaded", "unresponsive", "removed", "joining", "copying", "switching", "fallbacks":
+		case "down", "idle", "overloaded", "unresponsive", "removed", "joining", "leaving", "copying", "switching", "fallbacks":
 			for _, m := range strings.Split(v, ",") {
 				lists[name] = append(lists[name], int(parseLevel(t, m)))
 			}
@@ -166,6 +166,9 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 	doc := newRing(t, members, o.N, lists["removed"]...).Document()
 	for _, m := range lists["joining"] {
 		doc.Members[m].Status = ring.StatusJoining
+	}
+	for _, m := range lists["leaving"] {
+		doc.Members[m].Status = ring.StatusLeaving
 	}
 	r, err := ring.New(doc)
 	mustSucceed(t, err)

@@ -129,6 +129,7 @@ func TestMayMissWritesDuringAChange(t *testing.T) {
 		{"raised strict quorum", ring.StatusMember, []int{0}, []int{0, 1, 2}, "", func(b *bucket) { b.SloppyQuorum = false }, [][]int{{0}}, nil},
 		{"total N over zones", ring.StatusMember, []int{0, 1, 3}, []int{0, 1, 4}, "", func(*bucket) {}, [][]int{{3}}, nil},
 		{"local quorum of a retiring zone", ring.StatusLeaving, []int{3, 4, 5, 9, 10, 11}, []int{3, 4, 5, 6, 7, 8}, "", local, [][]int{{3}}, [][]int{{9}}},
+		{"zone that stays without owners", ring.StatusMember, zonesAB, zonesAB, "", local, [][]int{{9}}, nil},
 		{"zone that has not retired yet", ring.StatusLeaving, nil, zonesAB, "", local, [][]int{{9}}, nil},
 		{"retired member of a zone with owners", ring.StatusLeft, nil, []int{0, 1, 2, 9, 10}, "", perZone, [][]int{{11}}, nil},
 		{"retired zone without local writes", ring.StatusLeft, nil, zonesAB, "", func(*bucket) {}, [][]int{{9}}, nil},
@@ -177,6 +178,21 @@ func TestFormerQuorumsCountZones(t *testing.T) {
 	reading := Reading{Ring: withZones(t, d, "aaabbb", ""), Owners: owners, FormerOwners: owners, Read: []int{1, 2, 4, 5}, Unreachable: []int{0, 3}}
 	if !reading.MayMissWrites(props.Properties{NVal: 6, W: props.Majority, RW: props.Majority, DWFollowsW: true, SloppyQuorum: true}) {
 		t.Error("the list assumes a majority of all six owners")
+	}
+}
+
+// The hints of a force-removed member are gone, so waiting for it would fail lists for nothing.
+func TestListNeedsNoLostZone(t *testing.T) {
+	d := withZones(t, ring.Document{Cluster: "c", Version: 1, Partitions: 1, N: 3, Tokens: 1}, "aaac", ring.StatusLeft).Document()
+	d.Members[3].Dead = true
+	r, err := ring.New(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	reading := Reading{Ring: r, Owners: []int{0, 1, 2}, Read: []int{0, 1, 2}, Unreachable: []int{3}}
+	if reading.MayMissWrites(props.Properties{NVal: 3, PerZone: true, W: props.Majority, RW: props.Majority, DWFollowsW: true, SloppyQuorum: true}) {
+		t.Error("the list needs a force-removed member")
 	}
 }
 
