@@ -29,14 +29,19 @@ type copyPlan struct {
 	err     error // the last failure of an owner that was asked
 }
 
-// planCopies returns the plan for a hint that is delivered to the member owner. w is [Config.W]. The plan covers the
-// owners that serve reads or, if isForCopying is set, the next owners of StageCopying.
-func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name string, owners int) int, isForCopying bool) copyPlan {
+// planCopies returns the plan for a hint that is delivered to the member owner. w is [Config.W]. If isNext is set, the plan
+// counts only the next owners of a membership change.
+func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name string, owners int) int, isNext bool) copyPlan {
 	if v.Ring.Gains(owner, item.Partition, item.N) {
 		return copyPlan{} // The write has met its quorums among the current owners without this hint.
 	}
 
-	owners := findCountedOwners(v, owner, item, isForCopying)
+	isSwitching := v.Ring.Stage() == ring.StageSwitching
+	if isNext && isSwitching && !slices.Contains(v.Ring.Also().Owners(item.Partition, item.N), owner) {
+		return copyPlan{} // Only the writes of this change have hints for a new owner, and they have a quorum of the next owners.
+	}
+
+	owners := findCountedOwners(v, owner, item, isNext)
 
 	var plan copyPlan
 	for _, member := range owners {
@@ -57,18 +62,22 @@ func planCopies(v *cluster.View, owner int, item cluster.Item, w func(name strin
 
 // findCountedOwners returns the live owners among which planCopies needs W. For a local write, those are in the zone of
 // the hint's owner, unless that zone has none.
-func findCountedOwners(v *cluster.View, owner int, item cluster.Item, isForCopying bool) []int {
+func findCountedOwners(v *cluster.View, owner int, item cluster.Item, isNext bool) []int {
 	members := v.Ring.Members()
-	owners := v.Ring.ReadOwners(item.Partition, item.N)
 	countsOneZone := v.HasLocalWrites(item.Name, item.N)
 
-	if isForCopying {
-		owners = v.Ring.Also().Owners(item.Partition, item.N)
-		countsOneZone = countsOneZone && v.Ring.Also().Replication().PerZone == v.Ring.Replication().PerZone
+	// A member that is still copying does not count otherwise, because the change can still be cancelled.
+	isCounted := func(m int) bool { return !v.Ring.Gains(m, item.Partition, item.N) }
+	if isNext {
+		next := v.Ring.ReadOwners(item.Partition, item.N)
+		if v.Ring.Stage() == ring.StageCopying {
+			next = v.Ring.Also().Owners(item.Partition, item.N)
+			countsOneZone = countsOneZone && v.Ring.Also().Replication().PerZone == v.Ring.Replication().PerZone
+		}
+		isCounted = func(m int) bool { return slices.Contains(next, m) }
 	}
-	owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return members[m].Dead })
+	owners := slices.DeleteFunc(slices.Clone(v.Ring.Holders(item.Partition, item.N)), func(m int) bool { return !isCounted(m) })
 
-	isNext := isForCopying || v.Ring.Stage() == ring.StageSwitching
 	zone := coverage.MemberZone(members[owner], isNext)
 	if inZone := coverage.ByZone(v.Ring, owners, isNext)[zone]; countsOneZone && len(inZone) > 0 {
 		return inZone
@@ -87,12 +96,12 @@ func (plan *copyPlan) takeNextOwners() []int {
 // completeCopies brings each hint that its owner has acknowledged to W owners, or else marks the hint to be kept.
 func (p *pass) completeCopies(ctx context.Context, view *cluster.View, c *delivery) {
 	p.completePlacement(ctx, view, c, false)
-	if view.Ring.Stage() == ring.StageCopying {
+	if view.Ring.Stage() != ring.StageNone {
 		p.completePlacement(ctx, view, c, true)
 	}
 }
 
-func (p *pass) completePlacement(ctx context.Context, view *cluster.View, c *delivery, isForCopying bool) {
+func (p *pass) completePlacement(ctx context.Context, view *cluster.View, c *delivery, isNext bool) {
 	plans := make([]copyPlan, len(c.hints))
 	for i, item := range c.items {
 		isAcknowledged := c.hints[i].Err == nil && c.acksNeeded[i] == 0
@@ -102,7 +111,7 @@ func (p *pass) completePlacement(ctx context.Context, view *cluster.View, c *del
 
 		// Any other hint has gone to all owners.
 		if owner, isOwner := currentOwner(view, p.o.uuid, item.Partition, item.N); isOwner {
-			plans[i] = planCopies(view, owner, item, p.h.cfg.W, isForCopying)
+			plans[i] = planCopies(view, owner, item, p.h.cfg.W, isNext)
 		}
 	}
 

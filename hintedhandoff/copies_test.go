@@ -34,30 +34,32 @@ func TestPlanOfCopies(t *testing.T) {
 
 	// The members 0 and 1 are in one zone, and 2 and 3 in another. A higher index is nearer.
 	for name, c := range map[string]struct {
-		change       func(*ring.Document)
-		owner        int
-		w            func(string, int) int
-		isLocal      bool
-		isForCopying bool
-		down         []int
-		missing      int
-		wantUp       []int
-		wantDown     []int
+		change   func(*ring.Document)
+		owner    int
+		w        func(string, int) int
+		isLocal  bool
+		isNext   bool
+		down     []int
+		missing  int
+		wantUp   []int
+		wantDown []int
 	}{
-		"majority":               {w: majority, missing: 2, wantUp: []int{3, 2, 1}},
-		"w=1":                    {w: one, missing: 0, wantUp: []int{3, 2, 1}},
-		"an owner is down":       {w: all, down: []int{2}, missing: 3, wantUp: []int{3, 1}, wantDown: []int{2}},
-		"local writes":           {w: majority, isLocal: true, down: []int{2}, missing: 1, wantUp: []int{1}},
-		"force-removed owner":    {change: func(d *ring.Document) { replaceN1(d); d.Members[2].Dead = true }, w: all, missing: 1, wantUp: []int{1}},
-		"beside a next owner":    {change: replaceN1, w: all, missing: 2, wantUp: []int{2, 1}},
-		"for a next owner":       {change: replaceN1, owner: 3, w: all},
-		"next owners":            {change: replaceN1, isForCopying: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
-		"one of the next owners": {change: replaceN1, isForCopying: true, owner: 1, w: majority, missing: 1, wantUp: []int{3, 2}},
-		"retiring zone":          {change: retireEast, isForCopying: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
-		"switched zone":          {change: switched, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
-		"before a move":          {change: moveN3, isLocal: true, w: all, missing: 1, wantUp: []int{1}},
-		"after a move":           {change: moveN3, isForCopying: true, isLocal: true, w: all, missing: 2, wantUp: []int{2, 1}},
-		"next total N":           {change: toTotalN, isForCopying: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"majority":                         {w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"w=1":                              {w: one, missing: 0, wantUp: []int{3, 2, 1}},
+		"an owner is down":                 {w: all, down: []int{2}, missing: 3, wantUp: []int{3, 1}, wantDown: []int{2}},
+		"local writes":                     {w: majority, isLocal: true, down: []int{2}, missing: 1, wantUp: []int{1}},
+		"force-removed owner":              {change: func(d *ring.Document) { replaceN1(d); d.Members[2].Dead = true }, w: all, missing: 1, wantUp: []int{1}},
+		"beside a next owner":              {change: replaceN1, w: all, missing: 2, wantUp: []int{2, 1}},
+		"for a next owner":                 {change: replaceN1, owner: 3, w: all},
+		"next owners":                      {change: replaceN1, isNext: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"one of the next owners":           {change: replaceN1, isNext: true, owner: 1, w: majority, missing: 1, wantUp: []int{3, 2}},
+		"retiring zone":                    {change: retireEast, isNext: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
+		"switched zone":                    {change: switched, isNext: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2}},
+		"former owners":                    {change: switched, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
+		"for a new owner after the switch": {change: func(d *ring.Document) { replaceN1(d); d.Stage = ring.StageSwitching }, isNext: true, owner: 3, w: all},
+		"before a move":                    {change: moveN3, isLocal: true, w: all, missing: 1, wantUp: []int{1}},
+		"after a move":                     {change: moveN3, isNext: true, isLocal: true, w: all, missing: 2, wantUp: []int{2, 1}},
+		"next total N":                     {change: toTotalN, isNext: true, isLocal: true, w: majority, missing: 2, wantUp: []int{3, 2, 1}},
 	} {
 		d := documentOf(1, 4, "n1", "n2", "n3", "n4")
 		for i := range d.Members {
@@ -78,7 +80,7 @@ func TestPlanOfCopies(t *testing.T) {
 			LocalNVals:    []int{d.N},
 			IsLocalBucket: func(string) bool { return c.isLocal },
 		}
-		plan := planCopies(view, c.owner, cluster.Item{Name: nameOf(0), N: d.N}, c.w, c.isForCopying)
+		plan := planCopies(view, c.owner, cluster.Item{Name: nameOf(0), N: d.N}, c.w, c.isNext)
 		if plan.missing != c.missing || !slices.Equal(plan.up, c.wantUp) || !slices.Equal(plan.down, c.wantDown) {
 			t.Errorf("%s: the plan is %+v", name, plan)
 		}

@@ -131,8 +131,8 @@ func (r Reading) countFormerOwners(bucket props.Properties) int {
 	return count
 }
 
-// lacksRetiringMember reports whether a member is unreachable whose zone has lost its owners. Until that member has handed
-// over its hints, it may have the only copies of a local write that a list can find.
+// lacksRetiringMember reports whether a member is unreachable whose zone has lost its owners. That member may still
+// have hints, and with them the only copies of a local write that a list can find.
 func (r Reading) lacksRetiringMember(bucket props.Properties) bool {
 	if !bucket.SloppyQuorum || !bucket.HasLocalWrites() {
 		return false
